@@ -39,7 +39,8 @@ bool brk_replica_is_young(const struct brk_replica *r) {
 
 /* Where the log ends as a position. The journal's control list and the log's own epochs say it together: an epoch that
  * only the log has (adopted from Kafka, or written when the journal was not there yet: one voter, nobody else can have
- * led) becomes an entry of the list. */
+ * led) becomes an entry of the list. Each of them: once compaction has taken an epoch's first batch, and a power cut
+ * leader-epoch-checkpoint, nothing else says where it began. */
 static struct raft_pos end_of(struct brk_replica *r, const struct log_known *known, const struct log_state *st) {
   struct log_journal *j = brk_journal_of(r);
   struct raft_pos end = {-1, st->log_end_offset, 0};
@@ -53,7 +54,10 @@ static struct raft_pos end_of(struct brk_replica *r, const struct log_known *kno
   } else if (st->latest_epoch >= 0) {
     end.epoch = st->latest_epoch;
     end.ctl = 1;
-    r->ctl_lsn = log_journal_term_starts(j, r->group, end.epoch, log_epoch_start(r->log, end.epoch));
+    kp_epoch epoch = last.epoch;
+    for (kp_offset start; log_epoch_next(r->log, &epoch, &start);)
+      r->ctl_lsn = log_journal_term_starts(j, r->group, epoch, start);
+    KP_ASSERT(epoch == end.epoch, "%s-%d: epochs end with %d, not %d", r->topic, r->partition, epoch, end.epoch);
   }
   return end;
 }

@@ -213,8 +213,8 @@ enum kp_err log_offset_of_max_time(struct log *l, struct log_time_offset *ret);
 kp_epoch log_epoch_of(const struct log *l, kp_offset offset);
 /* OffsetForLeaderEpoch: largest epoch <= asked and its end offset. (-1,-1) if unknown. */
 void log_epoch_end(const struct log *l, kp_epoch epoch, kp_epoch *ret_epoch, kp_offset *ret_end);
-/* Where the epoch, one of the log's, begins. */
-kp_offset log_epoch_start(const struct log *l, kp_epoch epoch);
+/* *epoch becomes the log's first one above it, which begins at *ret_start. false: there is none. */
+bool log_epoch_next(const struct log *l, kp_epoch *epoch, kp_offset *ret_start);
 /* A new leader epoch begins at the end of the log (leader-epoch-checkpoint). */
 enum kp_err log_epoch_begin(struct log *l, kp_epoch epoch);
 
