@@ -16,11 +16,12 @@ CFLAGS_static := -O2 -g -fPIE -DKASK_STATIC
 CFLAGS_asan := -O1 -g1 -fsanitize=address,undefined -fno-omit-frame-pointer -fno-sanitize-recover=undefined
 CFLAGS_fail := -O2 -g1 -DKP_FAILPOINTS
 CFLAGS_mutant := -O2 -g -DKP_MUTANTS -DRAFT_MUTANTS
+CFLAGS_guided := -O2 -g1 $(PROFILE)
 CFLAGS_tsan := -O1 -g1 -fsanitize=thread
 CFLAGS_cov := -O0 -g --coverage
 CFLAGS_fuzz := -O1 -g -fsanitize=fuzzer-no-link,address,undefined
 CFLAGS += $(WARN) $(CFLAGS_$(VARIANT)) -D_GNU_SOURCE -I. -I$(B) -MMD -MP -fno-strict-aliasing -pthread
-LDFLAGS += $(filter -fsanitize=% --coverage,$(CFLAGS_$(VARIANT))) -pthread
+LDFLAGS += $(filter -fsanitize=% --coverage -fprofile-% -flto%,$(CFLAGS_$(VARIANT))) -pthread
 LDLIBS += -lz -llz4 -lzstd -lsnappy -lm
 ifeq ($(VARIANT),static)
 LDFLAGS += -static-pie

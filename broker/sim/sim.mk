@@ -30,6 +30,24 @@ sim-cluster: $(SIMC)
 sim: $(SIM)
 	@SEED='$(SEED)' SEEDS='$(SEEDS)' STEPS='$(STEPS)' VERBOSE='$(VERBOSE)' TWICE='$(TWICE)' PLAIN='$(PLAIN)' SECONDS_MAX='$(SECONDS_MAX)' $(SIM)
 
+# Tens of thousands of seeds (campaign.py): make sim-long SEEDS=a..b [JOBS=n], make sim-cluster-long SEEDS=a..b
+# Clusters are compiled as one program, guided by a profile of their own: more seeds a second, with the same traces.
+.PHONY: sim-long sim-cluster-long sim-cluster-guided
+CAMPAIGN = python3 broker/sim/campaign.py $(if $(JOBS),--jobs $(JOBS))
+GUIDED := build/guided/broker/sim/sim-cluster
+sim-long: $(SIM)
+	@$(CAMPAIGN) $(SIM) $(or $(SEEDS),1..20000) $(or $(STEPS),400)
+sim-cluster-long: sim-cluster-guided
+	@$(CAMPAIGN) $(GUIDED) $(or $(SEEDS),1000001..1050000) $(or $(STEPS),200)
+sim-cluster-guided:
+	@rm -rf build/guided
+	@$(MAKE) -s -j2 VARIANT=guided WERROR=0 PROFILE='-fprofile-generate -fprofile-update=single' $(GUIDED)
+	@SEED= SEEDS=1000001..1000020 STEPS=200 $(GUIDED) >/dev/null
+	@$(MAKE) -s -j2 -B VARIANT=guided WERROR=0 PROFILE='-fprofile-use -fprofile-correction -flto=2 -w' $(GUIDED)
+# --wrap works between objects: those that have what is wrapped, or wrap it, stay objects.
+$(addprefix build/guided/,broker/config_topic.o log/segment.o raft/next.o raft/raft.o broker/sim/loop.o \
+  $(addprefix broker/sim/cluster/,main.o net.o net_files.o watch_event.o)): CFLAGS += -fno-lto
+
 # For `make test`: every seed that ever failed, the same seed twice, then others for a minute.
 .PHONY: sim-share
 sim-share: $(SIM)
