@@ -365,6 +365,27 @@ static void again(struct brk_shard *sh0, struct brk_timer *t) {
   if (!c->busy && c->first) run_group(c);
 }
 
+static void confirmed(struct brk_read *q, bool leads) {
+  struct brk_controller *c = KP_CONTAINER(q, struct brk_controller, read);
+  if (leads)
+    group_answer(c);
+  else
+    brk_controller_drop(c, KP_ERR_NOT_CONTROLLER);
+}
+
+/* "It exists", "it is so already": true only if no other controller has changed it meanwhile. */
+static void answer_unwritten(struct brk_controller *c) {
+  bool asked = false;
+  for (const struct brk_change *ch = c->group; ch; ch = ch->next) asked = asked || ch->req;
+  brk_image_unref(c->next);
+  c->next = NULL;
+  c->read.done = confirmed;
+  if (asked && c->active && !c->failed)
+    brk_read_index(c->replica, &c->read);
+  else
+    group_answer(c);
+}
+
 static void run_group(struct brk_controller *c) {
   const struct raft *raft = &c->replica->raft;
   if (c->active && raft->state == RAFT_LEADER && !raft_append_ready(raft)) { /* a moment, or until it hands over */
@@ -390,9 +411,7 @@ static void run_group(struct brk_controller *c) {
     return;
   }
   if (!wrote) {
-    brk_image_unref(c->next);
-    c->next = NULL;
-    group_answer(c);
+    answer_unwritten(c);
     return;
   }
   brk_image_set_position(c->next, brk_metadata_log_end(&c->log) - 1, c->log.epoch);

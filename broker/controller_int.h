@@ -9,7 +9,7 @@
 #include "broker/controller_voters.h"
 #include "broker/metadata_clean.h"
 #include "broker/metadata_snapshot.h"
-#include "broker/replica.h"
+#include "broker/read_index.h"
 #include "broker/server.h"
 #include "kproto/gen/allocate_producer_ids.h"
 
@@ -62,6 +62,7 @@ struct brk_controller {
   bool active; /* this node runs the changes: a single one always, of several the leader of the log's group */
   bool failed; /* a flush failed: nothing is written any more */
   struct brk_waiter commits;
+  struct brk_read read;         /* of a group that writes nothing */
   struct log_flush flush;       /* the last one, at the stop */
   struct brk_sessions sessions; /* of brokers, while this node is active */
   struct brk_member member;     /* this node as one of them */

@@ -263,6 +263,15 @@ void *brk_coords_find(struct brk_coords *cs, struct kp_str key, enum kp_err *ret
   return NULL;
 }
 
+void brk_coords_confirm(struct brk_coords *cs, struct kp_str key, struct brk_read *q) {
+  bool alone = !brk_cluster(cs->sh->server); /* its log may rest, and stays closed */
+  struct brk_replica *r = alone ? NULL : brk_replica_find(cs->sh, &cs->topic_id, brk_java_bucket(key, cs->slots_n));
+  if (r)
+    brk_read_index(r, q);
+  else
+    q->done(q, alone);
+}
+
 void *brk_coords_each(struct brk_coords *cs, int32_t *i, enum kp_err *ret_err) {
   const struct brk_topic *t = topic_of(cs);
   while (t && *i < t->partitions_n) {

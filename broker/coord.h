@@ -11,7 +11,7 @@
 #ifndef BROKER_COORD_H
 #define BROKER_COORD_H
 
-#include "broker/replica.h"
+#include "broker/read_index.h"
 #include "broker/request.h"
 
 struct brk_coord;
@@ -107,6 +107,9 @@ void brk_coord_walk_next(struct brk_coord_walk *w);
 /* The state of the key's coordinator if it is served here, else NULL. *ret_err: NOT_FOUND = another shard's; else as
  * for `fail` above; where there is no topic at all, shard 0 reports it. */
 void *brk_coords_find(struct brk_coords *here, struct kp_str key, enum kp_err *ret_err);
+/* Is this node still the coordinator of a key that was found here? When q is done, find it again: it may have been
+ * loaded anew. */
+void brk_coords_confirm(struct brk_coords *here, struct kp_str key, struct brk_read *q);
 /* The state of every coordinator that is served here and loaded; NULL after the last. *i starts at 0. *ret_err is
  * touched only when one could not be read yet. */
 void *brk_coords_each(struct brk_coords *here, int32_t *i, enum kp_err *ret_err);

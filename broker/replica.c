@@ -473,6 +473,7 @@ void brk_replicas_flush(struct brk_shard *sh) {
 void brk_replica_give_up(struct brk_replica *r, enum kp_err err) {
   brk_replica_journal_stop(r, err);
   answer_all(&r->appends, err);
+  brk_reads_fail(r);
 }
 
 void brk_replica_stop(struct brk_replica *r, enum kp_err err) {

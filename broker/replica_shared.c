@@ -233,6 +233,7 @@ void brk_shared_cleaned(struct brk_replica *r) {
 void brk_shared_free(struct brk_replica *r) {
   struct brk_shared *s = r->shared;
   if (!s) return;
+  KP_ASSERT(!s->reads.asked && !s->reads.waiting, "%s-%d: reads are never answered", r->topic, r->partition);
   brk_timer_cancel(r->sh, &s->due);
   brk_timer_cancel(r->sh, &s->again);
   brk_timer_cancel(r->sh, &s->leave);
@@ -434,6 +435,8 @@ void brk_shared_after(struct brk_replica *r, const struct raft_event *ev, const 
     brk_replica_answer(r);
   }
   tell_role(r, (up->flags & RAFT_UPDATE_CONFIG) != 0);
+  if (!s->leads) brk_reads_fail(r);
+  if ((up->flags & RAFT_UPDATE_READ) && raft_reads_confirmed(&r->raft)) brk_reads_confirmed(r);
   remember_commit(r);
   if (r->deletes) brk_replica_deletes(r);
   brk_replica_go_on(r);

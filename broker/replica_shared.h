@@ -4,6 +4,7 @@
  *
  *     broker/founding.c         who votes first
  *     broker/replica_shared.c   opening, raft's updates, roles, time
+ *     broker/read_index.c       reads that must not be stale
  *     broker/replica_follow.c   what a leader has a follower do to its log
  *     broker/replica_install.c  a log's beginning, to others and from a leader
  *     broker/replica_send.c     messages out, at the end of each turn: before the flushes begin, so that a leader's
@@ -11,7 +12,7 @@
 #ifndef BROKER_REPLICA_SHARED_H
 #define BROKER_REPLICA_SHARED_H
 
-#include "broker/replica.h"
+#include "broker/read_index.h"
 
 struct brk_image_partition;
 
@@ -59,6 +60,7 @@ struct brk_shared {
   struct brk_timer pause; /* the leader keeps its records until then */
   bool too_few;           /* something committed waits for min.insync.replicas */
   bool unclean;           /* it may lead though others may have had more (survivor.h) */
+  struct brk_reads reads;
   struct brk_timer leave;
   struct brk_timer faults;
   bool faulty;         /* as raft knows it */

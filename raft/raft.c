@@ -197,6 +197,7 @@ void raft_become_follower(struct raft *r, raft_term term, raft_id leader, struct
   up->flags |= RAFT_UPDATE_STATE;
   o->verified = o->acked = RAFT_NOWHERE;
   o->refuses = o->quiet = o->transfers = false;
+  o->read_heard = 0; /* each leader counts its own */
   o->transferee = 0;
   o->heard_ms = o->now_ms;
   o->timeout_ms = r->params->election_ms + raft_random(r, r->params->election_ms);

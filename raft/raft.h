@@ -287,6 +287,8 @@ bool raft_next(struct raft *r, int64_t now_ms, struct raft_msg *ret);
 /* May the leader append records? Not while it hands over, while too much is uncommitted, or while a control entry with
  * ctl > 1 is not on disk that they would lie behind (the model's DATA_BEHIND_CTL). */
 bool raft_append_ready(const struct raft *r);
+/* No RAFT_READ waits: none has come since the last RAFT_UPDATE_READ. */
+bool raft_reads_confirmed(const struct raft *r);
 /* May RAFT_SUBMIT add an entry of that kind? One at a time: the one before is on disk, with all data up to it; a
  * RAFT_CONFIG also waits for the one before and for an entry of this term to be committed. */
 bool raft_submit_ready(const struct raft *r, enum raft_entry_kind kind);

@@ -30,7 +30,8 @@ static int64_t calm(const struct raft *r, const struct raft_peer *p) {
 
 int64_t raft_heartbeat_due(const struct raft *r, const struct raft_peer *p) {
   if (!follows(p) || p->down) return INT64_MAX;
-  return p->ask ? r->others->now_ms : p->asked_ms + r->params->heartbeat_ms * calm(r, p);
+  return p->ask ? r->others->now_ms
+                : p->asked_ms + r->params->heartbeat_ms * (raft_reads_confirmed(r) ? calm(r, p) : 1);
 }
 
 bool raft_peer_heard(const struct raft *r, const struct raft_peer *p) {
@@ -94,6 +95,10 @@ void raft_receive_appended(struct raft *r, const struct raft_msg *m) {
 /* Section 6.4 of the dissertation: a majority has answered a heartbeat that left after the question came. */
 static bool read_confirmed(const struct raft *r, const struct raft_peer *p) {
   return !p || p->read == r->others->read || RAFT_MUTANT(11);
+}
+
+bool raft_reads_confirmed(const struct raft *r) {
+  return !r->others || r->others->read_done == r->others->read;
 }
 
 void raft_reads_advance(struct raft *r, struct raft_update *up) {

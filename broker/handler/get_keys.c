@@ -9,6 +9,7 @@
 #include "broker/leader.h"
 #include "broker/limits.h"
 #include "broker/partitions.h"
+#include "broker/read_index.h"
 #include "broker/scatter.h"
 #include "broker/topic_configs.h"
 #include "kproto/batch.h"
@@ -21,7 +22,9 @@ struct part {
   const struct kp_get_keys_request_get_keys_partition *in;
   struct kp_get_keys_response_get_keys_partition_result *out;
   struct brk_key_query query;
-  bool asked; /* query holds something to be freed */
+  struct brk_read read;
+  bool confirmed, cancelled; /* the owner's */
+  bool asked;                /* query holds something to be freed */
 };
 
 struct parts {
@@ -117,6 +120,17 @@ static void answered(struct brk_key_query *q) {
   brk_call_reply(p->owner, &p->piece.call);
 }
 
+static void read_done(struct brk_read *read, bool leads) {
+  struct part *p = KP_CONTAINER(read, struct part, read);
+  p->confirmed = leads && !p->cancelled;
+  if (p->confirmed) {
+    p->piece.call.run(p->owner, &p->piece.call);
+    return;
+  }
+  p->query.err = KP_ERR_NOT_LEADER_OR_FOLLOWER;
+  answered(&p->query);
+}
+
 static void on_owner(struct brk_shard *owner, struct brk_call *c) {
   struct part *p = (struct part *)c;
   struct brk_key_query *q = &p->query;
@@ -128,6 +142,11 @@ static void on_owner(struct brk_shard *owner, struct brk_call *c) {
     answered(q);
     return;
   }
+  if (!p->confirmed) {
+    p->read.done = read_done;
+    brk_read_index(r, &p->read);
+    return;
+  }
   p->out->high_watermark = r->high_watermark;
   q->deadline_ms += owner->mono_ms;
   q->done = answered;
@@ -136,6 +155,7 @@ static void on_owner(struct brk_shard *owner, struct brk_call *c) {
 
 static void cancel_run(struct brk_shard *owner, struct brk_call *c) {
   struct part *p = KP_CONTAINER(c, struct part, cancel);
+  p->cancelled = true;
   brk_key_index_cancel(&p->query);
   brk_call_reply(owner, c);
 }

@@ -7,6 +7,7 @@
 #include "broker/handler/pairs.h"
 #include "broker/leader.h"
 #include "broker/partitions.h"
+#include "broker/read_index.h"
 #include "broker/scatter.h"
 #include "kproto/assert.h"
 
@@ -26,6 +27,9 @@ struct part {
   const struct kp_list_offsets_request_list_offsets_partition *in;
   struct kp_list_offsets_response_list_offsets_partition_response *out;
   bool read_committed, leader_only;
+  struct brk_shard *owner;
+  struct brk_read read;
+  enum { UNASKED, CONFIRMED, UNCONFIRMED } lead;
 };
 
 /* A new leader that doesn't know yet what is committed must not answer with less than the one before did (KIP-207). */
@@ -39,7 +43,7 @@ static enum kp_err look(const struct part *p, struct brk_replica *r, struct log_
   kp_offset end = p->read_committed ? brk_replica_last_stable_offset(r) : r->high_watermark;
   enum kp_err err = brk_replica_admit(r, p->in->current_leader_epoch, p->leader_only);
   if (err != KP_ERR_NONE) return err;
-  bool end_known = !p->leader_only || brk_replica_leads(r);
+  bool end_known = !p->leader_only || p->lead == CONFIRMED;
   switch (p->in->timestamp) {
   case LATEST:
     if (!end_known) return not_available(p);
@@ -52,6 +56,7 @@ static enum kp_err look(const struct part *p, struct brk_replica *r, struct log_
   case LATEST_TIERED: /* nothing is tiered */
   case EARLIEST_PENDING_UPLOAD: *ret = (struct log_time_offset){-1, -1, -1}; break;
   case MAX_TIMESTAMP:
+    if (!end_known) return not_available(p);
     err = log_offset_of_max_time(r->log, ret);
     if (err == KP_ERR_NONE && ret->offset >= end) err = log_offset_by_time(r->log, ret->timestamp, end, ret);
     break;
@@ -61,11 +66,27 @@ static enum kp_err look(const struct part *p, struct brk_replica *r, struct log_
   return err <= -100 && err != KP_ERR_WOULD_BLOCK ? KP_ERR_KAFKA_STORAGE_ERROR : err;
 }
 
+static void read_done(struct brk_read *q, bool leads) {
+  struct part *p = KP_CONTAINER(q, struct part, read);
+  p->lead = leads ? CONFIRMED : UNCONFIRMED;
+  p->piece.call.run(p->owner, &p->piece.call);
+}
+
+static bool depends_on_end(const struct part *p) {
+  return p->leader_only && (p->in->timestamp >= LATEST || p->in->timestamp == MAX_TIMESTAMP);
+}
+
 static void on_owner(struct brk_shard *owner, struct brk_call *c) {
   struct part *p = (struct part *)c;
   struct brk_replica *r;
   struct log_time_offset found = {-1, -1, -1};
   enum kp_err err = brk_replica_get(owner, &p->topic_id, p->in->partition_index, &r);
+  if (err == KP_ERR_NONE && p->lead == UNASKED && depends_on_end(p)) {
+    p->owner = owner;
+    p->read.done = read_done;
+    brk_read_index(r, &p->read);
+    return;
+  }
   if (err == KP_ERR_NONE) {
     struct log_cold cold;
     log_nowait(r->log, brk_cold_for(c, &cold));

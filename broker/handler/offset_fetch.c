@@ -18,6 +18,7 @@ struct fetch {
 struct fetch_group {
   struct fetch *f;
   struct brk_coordinator *c;
+  struct brk_read read;
   int32_t i;
   bool served;
 };
@@ -164,6 +165,21 @@ static void serve(void *arg) {
   if (--g->f->walk.pending == 0) brk_coord_walk_next(&g->f->walk);
 }
 
+static void confirmed(struct brk_read *q, bool leads) {
+  struct fetch_group *g = KP_CONTAINER(q, struct fetch_group, read);
+  struct fetch *f = g->f;
+  enum kp_err err = KP_ERR_NOT_COORDINATOR;
+  g->c = leads ? brk_coords_find(f->walk.at->coords[BRK_COORD_GROUPS], f->in[g->i].group_id, &err) : NULL;
+  if (!g->c) {
+    fail_group(f, g->i, err == KP_ERR_NOT_FOUND ? KP_ERR_NOT_COORDINATOR : err);
+    if (--f->walk.pending == 0) brk_coord_walk_next(&f->walk);
+  } else if (f->require_stable) {
+    brk_coordinator_settle(g->c, serve, g);
+  } else {
+    serve(g);
+  }
+}
+
 static void visit(struct brk_coord_walk *w, struct brk_coords *here) {
   struct fetch *f = (struct fetch *)(void *)w;
   w->pending = 1;
@@ -179,10 +195,8 @@ static void visit(struct brk_coord_walk *w, struct brk_coords *here) {
       continue;
     }
     w->pending++;
-    if (f->require_stable)
-      brk_coordinator_settle(g->c, serve, g);
-    else
-      serve(g);
+    g->read.done = confirmed;
+    brk_coords_confirm(here, f->in[i].group_id, &g->read);
   }
   if (--w->pending == 0) brk_coord_walk_next(w);
 }

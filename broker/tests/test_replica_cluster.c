@@ -526,6 +526,56 @@ static void test_a_new_leader_takes_no_second_batch_for_a_first(void **state) {
   answered(&second, KP_ERR_NONE);
 }
 
+struct question {
+  struct brk_read read;
+  int yes, no;
+};
+
+static void read_done(struct brk_read *read, bool leads) {
+  struct question *q = KP_CONTAINER(read, struct question, read);
+  ++*(leads ? &q->yes : &q->no);
+}
+
+static void ask_lead(int node, struct question *q) {
+  *q = (struct question){.read.done = read_done};
+  brk_read_index(nodes[node].r, &q->read);
+}
+
+static void test_a_read_is_confirmed_by_no_answer_that_left_before_it_came(void **state) {
+  (void)state;
+  struct question first, second;
+  pass(10000); /* the group is quiet */
+  ask_lead(0, &first);
+  turns();
+  deliver();
+  turns();
+  ask_lead(0, &second);
+  deliver();
+  assert_true(first.yes == 1 && second.yes == 0);
+  turns();
+  wire_drop();
+  pass(350); /* asked again, as if it weren't */
+  assert_true(first.yes == 1 && second.yes == 1 && first.no + second.no == 0);
+}
+
+static void test_a_leader_that_stood_still_answers_no_read(void **state) {
+  (void)state;
+  struct question first, second;
+  settle();
+  halt(0, true);
+  pass(5000);
+  assert_true(leader() > 0 && brk_replica_leads(nodes[0].r));
+  ask_lead(0, &first);
+  ask_lead(0, &second);
+  halt(0, false);
+  pass(500);
+  assert_true(first.no == 1 && second.no == 1 && first.yes + second.yes == 0);
+  int next = leader();
+  ask_lead(next, &first);
+  node_kill(next);
+  assert_int_equal(first.no, 1);
+}
+
 int main(void) {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
   const struct CMUnitTest tests[] = {
@@ -533,6 +583,8 @@ int main(void) {
       T(test_the_others_go_on_without_their_leader_and_it_catches_up),
       T(test_a_write_of_a_deposed_leader_is_answered_when_its_fate_is_known),
       T(test_there_is_one_cut_a_turn),
+      T(test_a_read_is_confirmed_by_no_answer_that_left_before_it_came),
+      T(test_a_leader_that_stood_still_answers_no_read),
       T(test_a_write_that_the_next_leader_has_succeeds),
       T(test_a_leader_that_is_cut_off_soon_sends_its_writers_away),
       T(test_all_of_them_killed_at_once_come_back_with_what_was_acknowledged),

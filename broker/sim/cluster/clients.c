@@ -351,6 +351,7 @@ static void step(struct sim_client *c) {
   if (sim_all->kinds.haste && c->looked_us + LOOK_AGAIN_US < sim_us()) c->looks = true;
   for (int64_t i = c->acks == 0 && sim_all->kinds.haste ? sim_below(sim_dice(), 6) : 0; i > 0; i--) produce(c, l);
   if (sim_one_in(sim_dice(), 4)) sim_group_step(c);
+  if (sim_all->kinds.probes && !finishing && sim_one_in(sim_dice(), 4)) sim_probe(c, topic, part);
   if (!finishing) sim_admin_step(c);
 }
 
@@ -377,12 +378,14 @@ struct sim_clients *sim_clients_new(int32_t n) {
       }
   }
   sim_doors_init(&cs->doors);
+  cs->probes = sim_wires_new(SIM_CLIENT_HOST);
   return cs;
 }
 
 void sim_clients_free(struct sim_clients *cs) {
   for (int32_t i = 0; i < cs->n; i++) sim_wires_free(cs->c[i].wires);
   sim_doors_done(&cs->doors);
+  sim_wires_free(cs->probes);
   free(cs);
 }
 

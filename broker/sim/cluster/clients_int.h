@@ -73,6 +73,7 @@ struct sim_clients {
   bool anew;               /* it was, and the first client reads all of it once more */
   struct sim_client c[CLIENTS_MAX];
   struct sim_doors doors;
+  struct sim_wires *probes;
 };
 
 static inline struct sim_rng *sim_dice(void) {
@@ -90,6 +91,12 @@ static inline int32_t sim_anybody(void) {
 /* ---- groups.c: commits offsets, asks for them ---- */
 void sim_group_init(struct sim_group *g);
 void sim_group_step(struct sim_client *c);
+struct kp_str sim_group_name(const struct sim_client *c);
+/* It was sent and never answered. */
+bool sim_committed_maybe(const struct sim_committed *at, int64_t offset);
+
+/* ---- probe.c: a read of that partition's end, or of c's offset there, from any node ---- */
+void sim_probe(struct sim_client *c, int32_t topic, int32_t part);
 
 /* ---- doors.c ---- */
 void sim_doors_init(struct sim_doors *d);

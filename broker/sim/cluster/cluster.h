@@ -8,7 +8,13 @@
 
 enum { SIM_NODES_MAX = 7, SIM_PORT = 9092, SIM_CONTROLLER_PORT = 9093, SIM_CLIENT_HOST = 9 };
 /* Seeds from here on have everything; those below are what they were when they were run first. */
-enum { SIM_SEEDS_ALL = 400000, SIM_SEEDS_TXNS = 600000, SIM_SEEDS_HASTE = 700000, SIM_SEEDS_LATE = 920000 };
+enum {
+  SIM_SEEDS_ALL = 400000,
+  SIM_SEEDS_TXNS = 600000,
+  SIM_SEEDS_HASTE = 700000,
+  SIM_SEEDS_LATE = 920000,
+  SIM_SEEDS_FULL = 2000000
+};
 
 enum sim_life { SIM_DOWN, SIM_STARTING, SIM_UP, SIM_STOPPING };
 
@@ -45,6 +51,8 @@ struct sim_kinds { /* of trouble that this seed has */
   bool haste;  /* from SIM_SEEDS_HASTE on, with hunts: clients look for leaders all the time, and one doesn't wait */
   bool shares; /* there is a share group */
   bool txns;   /* there are transactions, and leaders of internal topics change by order, too */
+  /* from SIM_SEEDS_FULL on */
+  bool probes; /* nodes that may not lead any more are asked what only a leader knows */
 };
 
 struct sim_hunt { /* hunt.c */

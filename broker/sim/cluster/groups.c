@@ -14,7 +14,7 @@ void sim_group_init(struct sim_group *g) {
     for (int32_t p = 0; p < SIM_PARTS; p++) g->at[t][p].acked = -1;
 }
 
-static struct kp_str name_of(const struct sim_client *c) {
+struct kp_str sim_group_name(const struct sim_client *c) {
   static const char *const names[CLIENTS_MAX] = {"g0", "g1", "another-group"};
   return kp_str_of(names[c->host - SIM_CLIENT_HOST]);
 }
@@ -28,7 +28,7 @@ static void coordinator_told(struct sim_ask *a, const void *response) {
 }
 
 static void find(struct sim_client *c) {
-  struct kp_find_coordinator_request in = {.key = name_of(c)};
+  struct kp_find_coordinator_request in = {.key = sim_group_name(c)};
   c->group.asking = true;
   sim_ask(c->wires, sim_anybody(), 10, 3, &in, coordinator_told, c, 0);
 }
@@ -63,7 +63,7 @@ static void commit(struct sim_client *c, int32_t topic, int32_t part) {
                                                  .committed_metadata = KP_STR_LIT("m")};
   struct kp_offset_commit_request_topic t = {
       .name = kp_str_of(sim_topic_name(topic)), .partitions = &p, .partitions_n = 1};
-  struct kp_offset_commit_request in = {.group_id = name_of(c),
+  struct kp_offset_commit_request in = {.group_id = sim_group_name(c),
                                         .generation_id_or_member_epoch = -1,
                                         .member_id = KP_STR_LIT(""),
                                         .group_instance_id = KP_STR_NULL,
@@ -74,6 +74,12 @@ static void commit(struct sim_client *c, int32_t topic, int32_t part) {
   struct sim_ask *a = sim_ask(c->wires, c->group.coordinator, 8, 8, &in, committed, c, c->group.last);
   a->a = topic;
   a->b = part;
+}
+
+bool sim_committed_maybe(const struct sim_committed *at, int64_t offset) {
+  for (int32_t i = 0; i < at->maybe_n; i++)
+    if (at->maybe[i] == offset) return true;
+  return false;
 }
 
 static void offset_told(struct sim_ask *a, const void *response) {
@@ -89,8 +95,7 @@ static void offset_told(struct sim_ask *a, const void *response) {
   /* Offsets end with their topic; a coordinator may have taken the new one's for the old one's. */
   const struct sim_truth_topic *t = &sim_all->truth->topic[a->a];
   bool ended = t->dying || (t->made > 1 && at->acked_us < t->made_us + 10000000);
-  bool may = told == at->acked || (ended && told == -1);
-  for (int32_t i = 0; i < at->maybe_n; i++) may = may || at->maybe[i] == told;
+  bool may = told == at->acked || (ended && told == -1) || sim_committed_maybe(at, told);
   if (!may)
     sim_fail("committed offsets are kept", "client %d, %s-%d: %lld was acknowledged, node %d tells %lld", c->host,
              sim_topic_name(a->a), a->b, (long long)at->acked, a->node, (long long)told);
@@ -99,7 +104,7 @@ static void offset_told(struct sim_ask *a, const void *response) {
 static void ask_offset(struct sim_client *c, int32_t topic, int32_t part) {
   struct kp_offset_fetch_request_topic t = {
       .name = kp_str_of(sim_topic_name(topic)), .partition_indexes = &part, .partition_indexes_n = 1};
-  struct kp_offset_fetch_request in = {.group_id = name_of(c), .topics = &t, .topics_n = 1};
+  struct kp_offset_fetch_request in = {.group_id = sim_group_name(c), .topics = &t, .topics_n = 1};
   c->group.busy = true;
   struct sim_ask *a = sim_ask(c->wires, c->group.coordinator, 9, 5, &in, offset_told, c, 0);
   a->a = topic;

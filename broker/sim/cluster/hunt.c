@@ -22,6 +22,7 @@ void sim_hunt_end(void) {
     if (i != sim_all->hunt.whom) continue;
     cut_off(i, true, true);
     h->paused = false;
+    if (sim_all->kinds.probes) sim_host_drift(h, 1000);
   }
   sim_all->hunt = (struct sim_hunt){.next_us = sim_all->w.cluster_us + sim_below(&sim_all->more, 6000000)};
 }
@@ -33,6 +34,8 @@ static void begin(struct sim_rng *r, struct sim_host *h) {
   sim_note("is hunted: %lld", (long long)how);
   for (int32_t i = 1; i <= sim_all->n && sim_one_in(r, 2); i++) slow_disk(&sim_all->hosts[i], sim_below(r, 400000));
   if (how < 2) cut_off(h->node.id, false, false);
+  /* As a virtual machine that is hardly ever run: it takes itself for the leader long after there is another. */
+  if (how == 0 && sim_all->kinds.probes) sim_host_drift(h, 200);
   if (how == 2) cut_off(h->node.id, true, false);
   if (how == 3) cut_off(h->node.id, false, true);
   if (how == 4 && h->fiber) h->paused = true;

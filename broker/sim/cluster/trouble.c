@@ -33,6 +33,8 @@ void sim_trouble_draw_all(void) {
   k->shares = sim_one_in(r, 3);
   k->haste = k->hunts && sim_all->w.seed >= SIM_SEEDS_HASTE;
   if (sim_all->w.seed >= SIM_SEEDS_LATE) sim_net_late(SIM_NODES_MAX + 1);
+  if (sim_all->w.seed < SIM_SEEDS_FULL) return;
+  k->probes = sim_one_in(r, 2);
 }
 
 void sim_trouble_draw(void) {

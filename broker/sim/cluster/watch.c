@@ -365,7 +365,15 @@ bool sim_watch_coordinated(void) {
 
 static void find_controller(void *arg, struct brk_replica *r) {
   bool *is = arg;
-  *is = *is || (r->metadata && r->raft.state == RAFT_LEADER && r->raft.commit.epoch == r->raft.term);
+  if (!r->metadata || !brk_replica_leads(r)) return;
+  *is = brk_image_offset(r->sh->image) + 1 >= r->high_watermark;
+  const struct group *g = group_of(r);
+  for (int32_t i = 1; i <= sim_all->n; i++) { /* it may have a successor, and not know */
+    const struct sim_host *h = &sim_all->hosts[i];
+    const struct brk_replica *other =
+        h->life == SIM_UP ? brk_replica_find(h->node.server->shards[0], &r->topic_id, 0) : NULL;
+    if ((other ? other->raft.term : g->on[i].term) > r->raft.term) *is = false;
+  }
 }
 
 const struct brk_image *sim_watch_image(void) {
@@ -393,10 +401,16 @@ int64_t sim_watch_bytes(const struct kp_uuid *topic_id, int32_t part, kp_offset 
 static bool is_gone(const struct group *g, int32_t node, int64_t producer_id, int32_t last_sequence, bool compacted) {
   for (int32_t i = 0; compacted && i < g->producers_n; i++)
     if (g->producers[i].id == producer_id) return last_sequence < g->producers[i].last_sequence;
-  for (int32_t i = 0; !compacted && i < g->n; i++)
-    if (g->log[i].producer_id == producer_id && g->log[i].last_sequence == last_sequence)
-      return g->log[i].next <= g->on[node].start;
-  return false;
+  bool unseen =
+      false; /* behind the producer's batch before it, something was committed and deleted between two looks */
+  for (int32_t i = 0; !compacted && i < g->n; i++) {
+    const struct committed *c = &g->log[i];
+    unseen = unseen || (c->base > (i > 0 ? c[-1].next : 0) && c->base <= g->on[node].start);
+    if (c->producer_id != producer_id) continue;
+    if (c->last_sequence == last_sequence) return c->next <= g->on[node].start;
+    if (c->last_sequence < last_sequence) unseen = false;
+  }
+  return unseen;
 }
 
 bool sim_watch_gone(const struct kp_uuid *topic_id, int32_t part, int32_t node, int64_t producer_id,
