@@ -65,6 +65,7 @@ struct brk_topic_config {
   bool page_cache;     /* kask.durability=page-cache */
   int64_t floor_ms;    /* kask.disk.retention.floor.ms */
   bool key_index;      /* kask.key.index */
+  bool throttles;      /* leader. or follower.replication.throttled.replicas is set */
 };
 void brk_topic_config_resolve(const struct brk_props *fixed, const struct brk_image *img, int32_t node_id,
                               const struct brk_props *overrides, struct brk_topic_config *ret);

@@ -111,6 +111,8 @@ void brk_topic_config_resolve(const struct brk_props *fixed, const struct brk_im
   ret->page_cache = strcmp(text_of(&l, "kask.durability"), "page-cache") == 0;
   ret->floor_ms = number_of(&l, "kask.disk.retention.floor.ms");
   ret->key_index = truth_of(&l, "kask.key.index");
+  ret->throttles = brk_props_get(overrides, "leader.replication.throttled.replicas") ||
+                   brk_props_get(overrides, "follower.replication.throttled.replicas");
   resolve_codec(&l, ret);
 }
 

@@ -18,8 +18,8 @@ enum { LITTLE_BYTES = 4 << 20, RUNS_MAX = 20 };
 /* How long its clients may be sent away before it is closed; then they may go on, and it is tried again. */
 enum { DRAIN_MS = 5000, AGAIN_MS = 2000, POLL_MS = 1 };
 
-/* With a limit the disk is left alone between portions, of which a second has so many. */
-enum { PORTIONS = 4, PORTION_BYTES_MAX = 64 << 20, PAUSE_MS_MAX = 1000 };
+/* With a limit the disk is left alone between portions. */
+enum { PORTION_BYTES_MAX = 64 << 20 };
 
 enum state { COPYING, DRAINING, CHANGING, REMOVING };
 
@@ -217,35 +217,13 @@ static void drain(struct brk_shard *sh, struct brk_timer *t) {
 
 /* ---- copying ---- */
 
-/* Bytes a second of all moves together; -1: as many as the disk takes. */
-static int64_t rate_of(const struct brk_shard *sh) {
-  const struct brk_server *s = sh->server;
-  const char *v = brk_broker_str(s->config, sh->image, s->node_id, "replica.alter.log.dirs.io.max.bytes.per.second");
-  return v ? strtoll(v, NULL, 10) : -1;
-}
-
-/* What was copied takes its time, whoever copies next. */
-static void pay(struct brk_shard *sh, int64_t bytes) {
-  int64_t rate = rate_of(sh);
-  if (rate <= 0) return;
-  int64_t ms = (int64_t)((double)bytes * 1000 / (double)rate);
-  long long until = atomic_load(&sh->server->moves_rest_until_ms), from;
-  do from = until > sh->mono_ms ? until : sh->mono_ms;
-  while (!atomic_compare_exchange_weak(&sh->server->moves_rest_until_ms, &until, from + ms));
-}
-
 /* Is it too early to copy more? */
 static bool rests(struct brk_move *m) {
-  int64_t rate = rate_of(m->sh), now_ms = m->sh->mono_ms;
-  int64_t rest_ms = rate < 0 ? 0 : rate == 0 ? PAUSE_MS_MAX : atomic_load(&m->sh->server->moves_rest_until_ms) - now_ms;
-  if (rest_ms > 0) {
-    m->timer.fire = copy_later;
-    brk_timer_set(m->sh, &m->timer, now_ms + (rest_ms < PAUSE_MS_MAX ? rest_ms : PAUSE_MS_MAX));
-    return true;
-  }
-  int64_t most = rate / PORTIONS;
-  m->copy.most = rate < 0 ? 0 : most < 1 ? 1 : most < PORTION_BYTES_MAX ? most : PORTION_BYTES_MAX;
-  return false;
+  int64_t rest_ms = brk_pace_wait_ms(m->sh, BRK_PACE_MOVES);
+  m->copy.most = brk_pace_portion(m->sh, BRK_PACE_MOVES, PORTION_BYTES_MAX);
+  m->timer.fire = copy_later;
+  if (rest_ms > 0) brk_timer_set(m->sh, &m->timer, m->sh->mono_ms + rest_ms);
+  return rest_ms > 0;
 }
 
 static void copy_run(struct brk_job *j) {
@@ -256,7 +234,7 @@ static void copy_run(struct brk_job *j) {
 
 static void copy_done(struct brk_shard *sh, struct brk_job *j) {
   struct brk_move *m = KP_CONTAINER(j, struct brk_move, job);
-  pay(sh, m->copy.written);
+  brk_pace_pay(sh, BRK_PACE_MOVES, m->copy.written);
   if (!m->copy.more) m->copied_upto = m->reaches;
   if (m->err != KP_ERR_NONE || m->forgotten) {
     fail(m, m->err);

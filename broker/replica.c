@@ -329,20 +329,18 @@ void brk_replica_appended(struct brk_replica *r, const struct raft_msg *m, int64
   r->segments_n = st.segments_n;
 }
 
-static void append_now(struct brk_replica *r, struct brk_append *a, bool again) {
-  if (r->doomed) {
-    append_done(a, KP_ERR_UNKNOWN_TOPIC_OR_PARTITION);
-    return;
-  }
-  if (log_failed(r->log)) {
-    append_done(a, KP_ERR_KAFKA_STORAGE_ERROR);
-    return;
-  }
-  if (!r->internal && !brk_space_admits(r->sh, (int64_t)a->log.n)) {
-    append_done(a, KP_ERR_KAFKA_STORAGE_ERROR);
-    return;
-  }
+/* NONE, WOULD_BLOCK, or what the client is told. */
+static enum kp_err admits(struct brk_replica *r, const struct brk_append *a) {
+  if (r->doomed) return KP_ERR_UNKNOWN_TOPIC_OR_PARTITION;
+  if (log_failed(r->log)) return KP_ERR_KAFKA_STORAGE_ERROR;
   enum kp_err err = r->shared ? brk_shared_admits(r, a) : KP_ERR_NONE;
+  if (err != KP_ERR_NONE || r->internal || brk_space_admits(r->sh, (int64_t)a->log.n)) return err;
+  brk_shared_no_room(r);
+  return KP_ERR_KAFKA_STORAGE_ERROR;
+}
+
+static void append_now(struct brk_replica *r, struct brk_append *a, bool again) {
+  enum kp_err err = admits(r, a);
   if (err == KP_ERR_WOULD_BLOCK && r->metadata) err = KP_ERR_NOT_LEADER_OR_FOLLOWER; /* its appends can't be held */
   if (err == KP_ERR_WOULD_BLOCK) {
     hold(r, a, true);
@@ -370,7 +368,10 @@ static void append_now(struct brk_replica *r, struct brk_append *a, bool again) 
   }
   if (again) r->tries = (struct brk_call){0};
   if (err != KP_ERR_NONE) {
-    if (err == KP_ERR_NO_SPACE) brk_space_exhausted(r->sh);
+    if (err == KP_ERR_NO_SPACE) {
+      brk_space_exhausted(r->sh);
+      brk_shared_no_room(r);
+    }
     if (err <= -100 && !r->append_fails) { /* a full disk: once, not for every try of every client */
       brk_trace(BRK_ERROR, "append_failed", "partition=%s-%d err=%s", r->topic, r->partition, kp_err_name(err));
       r->append_fails = true;

@@ -94,6 +94,12 @@ static enum kp_err take(struct brk_replica *r, const struct raft_msg *m, kp_offs
   return err == KP_ERR_NONE ? fill(r, m->pos.epoch, m->end) : err;
 }
 
+enum { PAUSE_MS = 1000 };
+
+static bool throttled(const struct brk_replica *r) {
+  return r->raft.state != RAFT_LEADER && brk_shared_throttled(r, r->sh->server->node_id);
+}
+
 void brk_follow_take(struct brk_replica *r, const struct raft_msg *m, kp_offset from) {
   struct brk_shared *s = r->shared;
   enum kp_err err = take(r, m, from);
@@ -102,24 +108,44 @@ void brk_follow_take(struct brk_replica *r, const struct raft_msg *m, kp_offset 
     brk_trace(BRK_ERROR, "records_not_taken", "partition=%s-%d from=%lld bytes=%zu err=%s", r->topic, r->partition,
               (long long)from, s->records_n, kp_err_name(err));
   s->full = full;
-  s->refused = err != KP_ERR_NONE;
+  if (err != KP_ERR_NONE) {
+    s->pause_ms = PAUSE_MS;
+  } else if (throttled(r)) {
+    brk_pace_pay(r->sh, BRK_PACE_FOLLOWER, (int64_t)s->records_n);
+    s->pause_ms = (int32_t)brk_pace_wait_ms(r->sh, BRK_PACE_FOLLOWER);
+  }
   if (log_failed(r->log)) brk_server_disk_failed(r->sh->server, r->sh, r->dir, r->topic, r->partition);
 }
 
-enum { PAUSE_MS = 1000 };
-
 static void pause_ends(struct brk_shard *sh, struct brk_timer *t) {
-  (void)sh;
-  struct brk_shared *s = KP_CONTAINER(t, struct brk_shared, pause);
-  if (!s->r->doomed) brk_replica_step(s->r, (struct raft_event){.kind = RAFT_FULL, .on = false});
+  struct brk_replica *r = KP_CONTAINER(t, struct brk_shared, pause)->r;
+  if (r->doomed) return;
+  int64_t more_ms = throttled(r) ? brk_pace_wait_ms(sh, BRK_PACE_FOLLOWER) : 0;
+  if (more_ms > 0)
+    brk_timer_set(sh, t, sh->mono_ms + more_ms);
+  else
+    brk_replica_step(r, (struct raft_event){.kind = RAFT_FULL, .on = false});
 }
 
 void brk_follow_pause(struct brk_replica *r) {
   struct brk_shared *s = r->shared;
-  s->refused = false;
   s->pause.fire = pause_ends;
-  brk_timer_set(r->sh, &s->pause, r->sh->mono_ms + PAUSE_MS);
+  brk_timer_set(r->sh, &s->pause, r->sh->mono_ms + s->pause_ms);
+  s->pause_ms = 0;
   brk_replica_step(r, (struct raft_event){.kind = RAFT_FULL, .on = true});
+}
+
+static void pause_begins(struct brk_shard *sh, struct brk_timer *t) {
+  (void)sh;
+  struct brk_shared *s = KP_CONTAINER(t, struct brk_shared, pause);
+  s->pause_ms = PAUSE_MS;
+  if (!s->r->doomed) brk_follow_pause(s->r);
+}
+
+void brk_shared_no_room(struct brk_replica *r) {
+  if (!r->shared || r->shared->pause.slot) return;
+  r->shared->pause.fire = pause_begins;
+  brk_timer_set(r->sh, &r->shared->pause, r->sh->mono_ms);
 }
 
 /* ---- cuts ----

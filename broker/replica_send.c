@@ -5,6 +5,7 @@
 #include "broker/partitions.h"
 #include "broker/quorum.h"
 #include "broker/replica_shared.h"
+#include "broker/server.h"
 #include "broker/trace.h"
 #include "kproto/assert.h"
 
@@ -154,14 +155,34 @@ static void send_beat(struct brk_replica *r, struct raft_msg *m) {
   if (m->ask) (void)r->sh->partitions->talk->raft(r->sh, brk_raft_node(m->to), &r->topic_id, r->partition, m, NULL, 0);
 }
 
+static void paced_fires(struct brk_shard *sh, struct brk_timer *t) {
+  (void)sh;
+  struct brk_replica *r = KP_CONTAINER(t, struct brk_shared, paced)->r;
+  struct raft_peer_info p;
+  for (int32_t i = 0; !r->doomed && raft_peer_info(&r->raft, i, &p); i++)
+    if (!p.down && brk_shared_throttled(r, brk_raft_node(p.id)))
+      brk_replica_step(r, (struct raft_event){.kind = RAFT_PEER_UP, .id = p.id});
+}
+
+/* Of `room`, what a throttled follower may get now. 0: raft gives it again when the time has come. */
+static int64_t paced(struct brk_replica *r, int64_t room) {
+  int64_t wait_ms = brk_pace_wait_ms(r->sh, BRK_PACE_LEADER), portion = brk_pace_portion(r->sh, BRK_PACE_LEADER, room);
+  if (wait_ms == 0) return portion > 0 ? portion : room;
+  r->shared->paced.fire = paced_fires;
+  brk_timer_set(r->sh, &r->shared->paced, r->sh->mono_ms + wait_ms);
+  return 0;
+}
+
 static void send_append(struct brk_replica *r, struct raft_msg *m, bool wait) {
   int32_t node = brk_raft_node(m->to), n;
   int64_t room = r->sh->partitions->talk->room(r->sh, node), bytes;
   struct log_range ranges[RANGES_MAX];
   struct log_cold cold = {0};
   struct raft_msg whole = *m;
+  bool throttled = brk_shared_throttled(r, node);
+  if (room <= 0) brk_shared_stick(r, m->to);
+  if (room > 0 && throttled) room = paced(r, room);
   if (room <= 0) {
-    brk_shared_stick(r, m->to);
     send_beat(r, m);
     return;
   }
@@ -178,6 +199,7 @@ static void send_append(struct brk_replica *r, struct raft_msg *m, bool wait) {
     if (m->pos.off < r->high_watermark) send_beat(r, m);
     return;
   }
+  if (throttled) brk_pace_pay(r->sh, BRK_PACE_LEADER, bytes);
   if (r->sh->partitions->talk->raft(r->sh, node, &r->topic_id, r->partition, m, ranges, n)) sent(r, m, bytes);
 }
 

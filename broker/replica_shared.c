@@ -239,6 +239,7 @@ void brk_shared_free(struct brk_replica *r) {
   brk_timer_cancel(r->sh, &s->leave);
   brk_timer_cancel(r->sh, &s->faults);
   brk_timer_cancel(r->sh, &s->pause);
+  brk_timer_cancel(r->sh, &s->paced);
   if (s->talks) {
     struct brk_shared **at = &r->sh->partitions->talks;
     while (*at != s) at = &(*at)->talk_next;
@@ -429,7 +430,7 @@ void brk_shared_after(struct brk_replica *r, const struct raft_event *ev, const 
     s->took = false;
     brk_replica_appended(r, ev->msg, (int64_t)s->records_n);
   }
-  if (s->refused) brk_follow_pause(r);
+  if (s->pause_ms > 0) brk_follow_pause(r);
   if (s->too_few && ev->kind == RAFT_RECEIVE) {
     s->too_few = false;
     brk_replica_answer(r);

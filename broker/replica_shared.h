@@ -56,11 +56,12 @@ struct brk_shared {
   bool took;
   bool full;              /* the disk was, at the last append */
   kp_offset spare;        /* what lies below it would make room here, if the leader let it go */
-  bool refused;           /* what the message brought */
+  int32_t pause_ms;       /* what the message brought was refused, or throttled: no more for so long */
   struct brk_timer pause; /* the leader keeps its records until then */
   bool too_few;           /* something committed waits for min.insync.replicas */
   bool unclean;           /* it may lead though others may have had more (survivor.h) */
   struct brk_reads reads;
+  struct brk_timer paced; /* throttled followers get more then */
   struct brk_timer leave;
   struct brk_timer faults;
   bool faulty;         /* as raft knows it */
@@ -124,6 +125,8 @@ void brk_follow_take(struct brk_replica *r, const struct raft_msg *m, kp_offset 
 /* Records could not be taken, for lack of room mostly: the leader keeps them for a second, else it would send them
  * again and again. */
 void brk_follow_pause(struct brk_replica *r);
+/* A client's records found no room here: in the next turn another replica is asked to lead. */
+void brk_shared_no_room(struct brk_replica *r);
 /* The log ends at, or begins at, up->truncate, up->install. */
 void brk_follow_change(struct brk_replica *r, const struct raft_update *up);
 /* The change goes into the journal: what has to be on disk before is. */
@@ -141,6 +144,11 @@ void brk_follow_log_start(struct brk_replica *r, kp_offset log_start);
 void brk_follow_ask_room(struct brk_replica *r, kp_offset upto);
 /* Leader: a follower's is. */
 void brk_follow_room_asked(struct brk_replica *r, kp_offset upto);
+
+/* ---- replica_throttle.c ---- */
+
+/* Are records on their way to that node held to this node's rate (pace.h)? This node itself: those that it takes. */
+bool brk_shared_throttled(const struct brk_replica *r, int32_t follower);
 
 /* ---- replica_install.c ---- */
 

@@ -111,7 +111,8 @@ bool raft_backed_by(const struct raft *r, raft_id peer) {
 enum { YIELD_AGAIN = 10 }; /* election timeouts */
 
 static bool may_lead(const struct raft *r, const struct raft_peer *p) {
-  return p && (p->roles & RAFT_VOTER) && !p->down && !p->passive && p->mode != RAFT_INSTALL && raft_peer_heard(r, p);
+  return p && (p->roles & RAFT_VOTER) && !p->down && !p->passive && !p->full && p->mode != RAFT_INSTALL &&
+         raft_peer_heard(r, p);
 }
 
 int raft_transfer(struct raft *r, raft_id to) {
@@ -131,7 +132,7 @@ int raft_transfer(struct raft *r, raft_id to) {
 /* Whoever has everything that is committed gets little more, and clients wait for no longer than that. */
 void raft_yield(struct raft *r) {
   struct raft_others *o = r->others;
-  if (!o->passive || o->transferee || o->now_ms < o->yield_ms || r->commit.epoch != r->term) return;
+  if (!(o->passive || o->full) || o->transferee || o->now_ms < o->yield_ms || r->commit.epoch != r->term) return;
   for (int32_t i = 0; i < o->n; i++) {
     const struct raft_peer *p = &o->peers[i];
     if (!may_lead(r, p) || raft_pos_cmp(p->match, r->commit) < 0 || raft_transfer(r, p->id) != 0) continue;

@@ -204,7 +204,7 @@ enum raft_event_kind {
   RAFT_PEER_DOWN,      /* id: its node is not heard, or was restarted */
   RAFT_PEER_UP,        /* id: it can be reached again */
   RAFT_SENT,           /* msg: an append or install from raft_next left as it is now, with so many bytes of records */
-  RAFT_FULL,           /* on: there is no room for records here */
+  RAFT_FULL,           /* on: there is no room for records here; a leader hands over to who has some */
   RAFT_PASSIVE,        /* on: the log has holes here: it votes as ever, and leads only while nobody else can */
   RAFT_CLEANED,        /* pos.off: compacted up to there */
   RAFT_TRANSFER,       /* leader: hand over to id; 0: to the one who has most */

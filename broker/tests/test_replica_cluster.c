@@ -323,18 +323,39 @@ static void test_an_append_that_is_held_back_is_answered_in_time(void **state) {
 }
 
 /* A full disk is no reason to send it the same records all the time. */
-static void test_a_follower_whose_disk_is_full_is_asked_now_and_then(void **state) {
-  (void)state;
-  static struct brk_space space;
-  struct write w;
-  settle();
+static struct brk_space space;
+
+static void fill_disk(int node) {
   atomic_store(&space.gauges.refusing, BRK_SPACE_DISK);
   atomic_store(&space.gauges.max, -1);
   atomic_store(&space.gauges.room, INT64_MAX / 2);
   atomic_store(&space.look_every, INT64_MAX);
   space.shards[0].asked_ms = INT64_MAX / 2;
-  nodes[2].server.space = &space;
-  nodes[2].r->internal = false;
+  nodes[node].server.space = &space;
+  nodes[node].r->internal = false;
+}
+
+static void test_a_leader_whose_disk_is_full_hands_over(void **state) {
+  (void)state;
+  struct write w;
+  settle();
+  fill_disk(0);
+  send(0, &w, 1, -1);
+  answered(&w, KP_ERR_KAFKA_STORAGE_ERROR);
+  pass(100);
+  assert_true(leader() > 0);
+  send(0, &w, 1, -1);
+  answered(&w, KP_ERR_NOT_LEADER_OR_FOLLOWER);
+  send(leader(), &w, 1, -1);
+  settle();
+  answered(&w, KP_ERR_NONE);
+}
+
+static void test_a_follower_whose_disk_is_full_is_asked_now_and_then(void **state) {
+  (void)state;
+  struct write w;
+  settle();
+  fill_disk(2);
   for (int i = 0; i < 5; i++) {
     send(0, &w, 10, -1);
     settle();
@@ -583,6 +604,7 @@ int main(void) {
       T(test_the_others_go_on_without_their_leader_and_it_catches_up),
       T(test_a_write_of_a_deposed_leader_is_answered_when_its_fate_is_known),
       T(test_there_is_one_cut_a_turn),
+      T(test_a_leader_whose_disk_is_full_hands_over),
       T(test_a_read_is_confirmed_by_no_answer_that_left_before_it_came),
       T(test_a_leader_that_stood_still_answers_no_read),
       T(test_a_write_that_the_next_leader_has_succeeds),
