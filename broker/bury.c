@@ -75,7 +75,7 @@ void brk_replica_bury(struct brk_replica *r) {
   brk_partitions_remove(sh->partitions, r);
   brk_idle_forget(r);
   brk_seal_forget(r);
-  bool forgotten = !r->group || forget(sh, r->dir, r->group, t != NULL);
+  bool forgotten = !r->group || forget(sh, brk_dir_of_journal(sh->server, r->dir), r->group, t != NULL);
   if (r->burying) atomic_fetch_sub(&sh->server->burying, 1);
   enum kp_err err = forgotten ? log_delete_begin(r->log, hex, &path) : KP_ERR_NO_SPACE;
   if (err == KP_ERR_NONE) {
@@ -95,7 +95,7 @@ void brk_replica_bury(struct brk_replica *r) {
 
 void brk_bury_unopened(struct brk_shard *sh, const struct brk_topic *t, int32_t partition, bool moved) {
   int32_t at = brk_dir_find(sh, &t->id, partition);
-  if (at < 0) at = 0;
+  at = at < 0 ? 0 : brk_dir_of_journal(sh->server, at);
   struct log_journal *j = sh->server->dirs[at].journal;
   struct log_group *g = j ? log_journal_group_find(j, &t->id, partition) : NULL;
   if (g && !forget(sh, at, g, moved)) return; /* the next start tries again */

@@ -72,7 +72,7 @@ static void load_row(void *arg, const struct log_offsets_row *in) {
   bool there = t && in->partition >= 0 && in->partition < t->partitions_n;
   struct brk_shard *owner = there ? brk_shard_of_partition(l->s, &t->id, in->partition) : NULL;
   if (!there || brk_dir_find(owner, &t->id, in->partition) != l->dir ||
-      !brk_journal_means(&l->s->dirs[l->dir], &t->id, t->name, in->partition)) {
+      !brk_journal_means(&l->s->dirs[brk_dir_of_journal(l->s, l->dir)], &t->id, t->name, in->partition)) {
     l->dropped = true;
     return;
   }

@@ -247,6 +247,13 @@ static enum kp_err identify_other(struct brk_server *s, const char *dir, struct 
 static enum kp_err identify_more(struct brk_server *s, struct brk_dir *d, char *err_text, size_t err_n) {
   bool has_partitions;
   enum kp_err err = brk_adopt_look(s->io, d->path, &has_partitions);
+  if (err == KP_ERR_NONE && has_partitions && brk_cluster(s) && !has_metadata(s, brk_metadata_root(s))) {
+    snprintf(err_text, err_n,
+             "%.300s holds partitions, and %.300s no metadata. If that disk was replaced, empty all of log.dirs: the "
+             "other nodes fill them again",
+             d->path, brk_metadata_root(s));
+    return KP_ERR_INVALID_CONFIG;
+  }
   d->marked = !has_partitions;
   if (err == KP_ERR_NONE) err = identify_other(s, d->path, &d->id, &d->marked, err_text, err_n);
   if (err == KP_ERR_NOT_FOUND)
@@ -371,7 +378,7 @@ static enum kp_err claim_dirs(struct brk_server *s, char names[][1024], int32_t 
   for (int32_t i = 0; i < n; i++) {
     enum kp_err err = claim_dir(s, names[i], err_text, err_n);
     if (err == KP_ERR_NONE) continue;
-    if (err != KP_ERR_KAFKA_STORAGE_ERROR || (i == 0 && elsewhere) || s->dead_n == n - 1) return err;
+    if (err != KP_ERR_KAFKA_STORAGE_ERROR || (i == 0 && elsewhere) || s->dead_n == n - 1 || brk_cluster(s)) return err;
     go_without(s, names[i], err_text);
   }
   return KP_ERR_NONE;
@@ -385,11 +392,6 @@ enum kp_err brk_data_dir_claim(struct brk_server *s, char *err_text, size_t err_
   enum kp_err err = n <= BRK_DIRS_MAX ? KP_ERR_NONE : KP_ERR_INVALID_CONFIG;
   if (err != KP_ERR_NONE) snprintf(err_text, err_n, "log.dirs names more than %d directories", BRK_DIRS_MAX);
   if (err == KP_ERR_NONE) err = claim_dirs(s, names, n, err_text, err_n);
-  if (err == KP_ERR_NONE && n > 1 && brk_cluster(s)) {
-    snprintf(err_text, err_n, "log.dirs: a node of several keeps its data in one directory, \"%s\" names several",
-             dirs);
-    err = KP_ERR_INVALID_CONFIG;
-  }
   if (err == KP_ERR_NONE) err = claim_metadata_dir(s, err_text, err_n);
   if (err == KP_ERR_NONE) read_boot_id(s->boot_id);
   return err;
@@ -409,7 +411,7 @@ enum kp_err brk_data_dir_identify(struct brk_server *s, char *err_text, size_t e
     err = identify_other(s, s->metadata_dir, &s->metadata_directory_id, &fresh, err_text, err_n);
   for (int32_t i = 1; i < s->dirs_n && err == KP_ERR_NONE; i++) {
     err = identify_more(s, &s->dirs[i], err_text, err_n);
-    if (err != KP_ERR_IO) continue;
+    if (err != KP_ERR_IO || brk_cluster(s)) continue;
     go_without(s, s->dirs[i].path, "it cannot be read");
     s->dirs[i--] = s->dirs[--s->dirs_n]; /* its lock stays */
     err = KP_ERR_NONE;
@@ -427,8 +429,12 @@ enum kp_err brk_data_dir_enter(struct brk_server *s, const char *cluster_id) {
   if (s->metadata_dir[0]) {
     kp_uuid_format(&s->metadata_directory_id, meta.directory_id);
     err = log_dir_meta_write(s->io, s->metadata_dir, &meta);
-    memcpy(meta.directory_id, s->meta.directory_id, sizeof meta.directory_id);
   }
+  for (int32_t i = 1; i < s->dirs_n && err == KP_ERR_NONE; i++) {
+    kp_uuid_format(&s->dirs[i].id, meta.directory_id);
+    err = log_dir_meta_write(s->io, s->dirs[i].path, &meta);
+  }
+  memcpy(meta.directory_id, s->meta.directory_id, sizeof meta.directory_id);
   if (err == KP_ERR_NONE) err = log_dir_meta_write(s->io, s->dirs[0].path, &meta);
   if (err == KP_ERR_NONE) s->meta = meta;
   return err;

@@ -262,15 +262,39 @@ static enum kp_err check_names(struct brk_server *s, char *err_text, size_t err_
     away_bytes += (size_t)snprintf(away + away_bytes, sizeof away - away_bytes, "%s @%lld %s\n", name.id,
                                    (long long)(name.away ? name.since : s->epoch_before), name.path);
     if (++away_n <= s->dead_n) continue;
-    snprintf(
-        err_text, err_n,
-        "log.dirs lacks %.600s, which may have partitions: name it. If it is lost, delete %.300s, and they begin anew",
-        name.path, path);
+    if (brk_cluster(s))
+      snprintf(err_text, err_n,
+               "log.dirs lacks %.600s, which may have partitions: name it. If it is lost, empty all of them: the other "
+               "nodes fill them again",
+               name.path);
+    else
+      snprintf(err_text, err_n,
+               "log.dirs lacks %.600s, which may have partitions: name it. If it is lost, delete %.300s, and they "
+               "begin anew",
+               name.path, path);
     err = KP_ERR_INVALID_CONFIG;
   }
   free(p);
   if (err == KP_ERR_NONE && away_n > 0 && !(s->dirs_away = strdup(away))) err = KP_ERR_NO_MEMORY;
   return err;
+}
+
+static void count_group(void *arg, const struct log_group *g) {
+  (void)g;
+  ++*(int32_t *)arg;
+}
+
+enum kp_err brk_dirs_check_member(struct brk_server *s, char *err_text, size_t err_n) {
+  for (int32_t i = 1; i < s->dirs_n; i++) {
+    int32_t groups_n = 0;
+    log_journal_groups(s->dirs[i].journal, count_group, &groups_n);
+    if (groups_n == 0) continue;
+    snprintf(err_text, err_n,
+             "%.300s has partitions of a single node: as one, move them to %.300s before it joins others",
+             s->dirs[i].path, s->dirs[0].path);
+    return KP_ERR_INVALID_CONFIG;
+  }
+  return check_names(s, err_text, err_n);
 }
 
 enum kp_err brk_dirs_end(struct brk_server *s) {

@@ -5,6 +5,7 @@
 #define BROKER_DIRS_H
 
 #include "broker/image.h"
+#include "broker/quorum.h"
 #include "broker/server.h"
 
 /* A directory whose disk is dead at the start is left out of the server's dirs. What has no files in the others, and is
@@ -12,6 +13,17 @@
 static inline bool brk_dirs_several(const struct brk_server *s) {
   return s->dirs_n + s->dead_n > 1;
 }
+
+/* Whose journal speaks of the logs in that directory. To a cluster a node is one replica of each partition, known by
+ * the first directory: that one has all its votes and marks, wherever the logs lie, and its disks live and die
+ * together.
+ */
+static inline int32_t brk_dir_of_journal(const struct brk_server *s, int32_t dir) {
+  return brk_cluster(s) ? 0 : dir;
+}
+/* May a node of a cluster begin with these directories? Before it says anything to the others. Errors: those of io;
+ * INVALID_CONFIG, with one line for the user. */
+enum kp_err brk_dirs_check_member(struct brk_server *s, char *err_text, size_t err_n);
 
 /* Reads all directories, once the image is there and before anything is opened. A log that a crash left in two of them
  * (move.h) stays in one. Errors: those of io; INVALID_CONFIG: a directory that may have partitions is not named any

@@ -6,8 +6,10 @@
 
 #include "broker/cleaner.h"
 #include "broker/dirs.h"
+#include "broker/loop.h"
 #include "broker/partitions.h"
 #include "broker/placed.h"
+#include "broker/replica_shared.h"
 #include "broker/server.h"
 #include "broker/space.h"
 #include "broker/trace.h"
@@ -32,7 +34,9 @@ struct brk_move {
   char *topic;
   int32_t partition, from, to, runs;
   enum state state;
-  bool forgotten; /* nobody wants it any more */
+  bool forgotten;  /* nobody wants it any more */
+  uint64_t opened; /* of a cluster's replica, as the next: what is copied is of this log, as it was then */
+  uint32_t rewrites;
   int64_t drain_until_ms;
   kp_offset copied_upto, reaches; /* by all runs that ended; the one under way */
   char source[1400], future[1500], target[1400], gone[1500];
@@ -88,10 +92,12 @@ static void removed(struct brk_shard *sh, struct brk_job *j) {
 
 /* Its clients may come back; what is left over goes. */
 static void end(struct brk_move *m) {
+  bool closed = m->state != COPYING;
   m->state = REMOVING;
   m->job.run = remove_run;
   m->job.done = removed;
   brk_job_submit(m->sh, &m->job);
+  if (closed && !m->sh->loop->stopping) brk_rouse_all(m->sh); /* others want its vote */
 }
 
 static void fail(struct brk_move *m, enum kp_err err) {
@@ -125,7 +131,7 @@ static enum kp_err change(struct brk_move *m) {
   if (err == KP_ERR_NONE && m->to > 0) err = brk_placed_add(s, &m->topic_id, m->partition);
   if (err == KP_ERR_NONE) err = brk_placed_sync(s);
   if (err == KP_ERR_NONE) err = io->ops->sync_fs(io, s->dirs[m->to].path);
-  if (err == KP_ERR_NONE) err = tell_journal(m);
+  if (err == KP_ERR_NONE && !brk_cluster(s)) err = tell_journal(m);
   if (err == KP_ERR_NONE) err = io->ops->rename(io, m->future, m->target);
   if (err != KP_ERR_NONE) return err;
   err = io->ops->sync_dir(io, s->dirs[m->to].path);
@@ -159,7 +165,7 @@ static void change_done(struct brk_shard *sh, struct brk_job *j) {
   }
   struct log_journal *before = s->dirs[m->from].journal;
   struct log_group *g = log_journal_group_find(before, &m->topic_id, m->partition);
-  if (g) log_journal_group_delete(before, g);
+  if (g && !brk_cluster(s)) log_journal_group_delete(before, g);
   brk_dir_set(sh, &m->topic_id, m->partition, m->to);
   brk_trace(BRK_INFO, "log_moved", "partition=%s-%d from=%s to=%s bytes=%lld", m->topic, m->partition,
             s->dirs[m->from].path, s->dirs[m->to].path, (long long)m->copy.written_all);
@@ -183,6 +189,12 @@ static void remember(struct brk_move *m, const struct brk_replica *r) {
   log_durable_place(r->log, &m->segment, &m->bytes, &m->upto);
 }
 
+/* A follower's log doesn't only grow. */
+static bool copy_is_stale(const struct brk_move *m, const struct brk_replica *r) {
+  return brk_cluster(m->sh->server) &&
+         (!r || r->doomed || r->opened != m->opened || r->shared->rewrites != m->rewrites);
+}
+
 static void drain(struct brk_shard *sh, struct brk_timer *t) {
   struct brk_move *m = KP_CONTAINER(t, struct brk_move, timer);
   struct brk_replica *r = brk_replica_find(sh, &m->topic_id, m->partition);
@@ -190,7 +202,12 @@ static void drain(struct brk_shard *sh, struct brk_timer *t) {
     end(m);
     return;
   }
-  if (r && brk_replica_quiet(r)) {
+  if (copy_is_stale(m, r)) {
+    end(m);
+    (void)brk_move(sh, &m->topic_id, m->partition, m->to); /* unless it has left this node */
+    return;
+  }
+  if (r && (!r->shared || brk_shared_retire(r)) && brk_replica_quiet(r)) {
     remember(m, r);
     const struct brk_parked *row = brk_replica_put_away(r);
     if (row && !row->closed) {
@@ -295,6 +312,8 @@ static struct brk_move *begin(struct brk_shard *sh, const struct brk_replica *r,
   m->topic_id = r->topic_id;
   m->topic = topic;
   m->partition = r->partition;
+  m->opened = r->opened;
+  m->rewrites = r->shared ? r->shared->rewrites : 0;
   m->from = r->dir;
   m->to = to;
   snprintf(m->source, sizeof m->source, "%s/%s-%d", s->dirs[m->from].path, topic, m->partition);

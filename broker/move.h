@@ -2,7 +2,10 @@
  * `<topic>-<partition>.<32 hex>-future` beside its new place. When little is missing its clients are sent away for a
  * moment (NOT_LEADER_OR_FOLLOWER: they ask again), the log is closed, the rest is copied, the new journal hears of it,
  * and the copy gets the name; only then the old directory loses it. A crash before that leaves the log where it was,
- * and the next start removes the copy; one between the two names is settled by dirs.h. Owner's shard. */
+ * and the next start removes the copy; one between the two names is settled by dirs.h.
+ *
+ * In a cluster the replica hands over its lead first, and to raft it is a restart; its journal stays the same. Owner's
+ * shard. */
 #ifndef BROKER_MOVE_H
 #define BROKER_MOVE_H
 

@@ -153,7 +153,6 @@ static enum kp_err replica_open(struct brk_shard *sh, const struct brk_topic *t,
   r->leader_epoch = t->partitions[partition].leader_epoch;
   r->config = *brk_topic_config_of(sh, t);
   r->used_ms = sh->mono_ms;
-  r->dir = (uint8_t)brk_dir_choose(sh, t, partition);
   if (!r->topic) {
     brk_replica_free(r);
     return KP_ERR_KAFKA_STORAGE_ERROR;
@@ -163,6 +162,7 @@ static enum kp_err replica_open(struct brk_shard *sh, const struct brk_topic *t,
     brk_replica_free(r);
     return KP_ERR_NOT_LEADER_OR_FOLLOWER;
   }
+  r->dir = (uint8_t)brk_dir_choose(sh, t, partition);
   struct log_known known = {0};
   kp_offset high_watermark = 0;
   bool clean = false;

@@ -98,7 +98,7 @@ struct brk_replica {
   uint64_t opened;                   /* which of the shard's it was, for an address may be used again */
 };
 
-/* Of the directory it is in. */
+/* The one that speaks of it: brk_dir_of_journal. */
 struct log_journal *brk_journal_of(const struct brk_replica *r);
 
 /* A job or a round holds on to it: buried only when that has ended. */

@@ -219,6 +219,7 @@ static void change_files(struct brk_replica *r) {
     brk_replica_stop(r, KP_ERR_REQUEST_TIMED_OUT);
     return;
   }
+  s->rewrites++;
   s->changing = BRK_CHANGE_DONE;
   s->change_lsn = log_journal_cut_done(brk_journal_of(r), r->group);
   brk_replica_wait_journal(r, s->change_lsn);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "broker/dirs.h"
 #include "broker/journal.h"
 #include "broker/leader.h"
 #include "broker/maintain.h"
@@ -15,8 +16,12 @@
 
 enum { TICK_MS = 1000, RETRY_MS = 500 };
 
+static int32_t dir_of(const struct brk_replica *r) {
+  return brk_dir_of_journal(r->sh->server, r->dir);
+}
+
 struct log_journal *brk_journal_of(const struct brk_replica *r) {
-  return r->sh->server->dirs[r->dir].journal;
+  return r->sh->server->dirs[dir_of(r)].journal;
 }
 
 /* ---- opening ---- */
@@ -32,7 +37,7 @@ bool brk_replica_group(struct brk_replica *r, struct log_known *ret_known) {
 }
 
 bool brk_replica_is_young(const struct brk_replica *r) {
-  const struct brk_dir *d = &r->sh->server->dirs[r->dir];
+  const struct brk_dir *d = &r->sh->server->dirs[dir_of(r)];
   return d->journal && !r->sh->server->scan_all && !log_group_adopted(r->group) &&
          (d->journal_report.found == LOG_JOURNAL_WHOLE || d->journal_report.found == LOG_JOURNAL_TORN);
 }
@@ -106,7 +111,7 @@ static void note_faults(struct brk_replica *r, const struct log_known *known) {
   }
   free(f);
   if (lsn > 0 && log_journal_flush(j, lsn) == KP_ERR_IO)
-    brk_server_disk_failed(r->sh->server, r->sh, r->dir, "journal", 0);
+    brk_server_disk_failed(r->sh->server, r->sh, dir_of(r), "journal", 0);
 }
 
 void brk_replica_settle_files(struct brk_replica *r, const struct log_known *known) {
@@ -178,7 +183,7 @@ void brk_replica_watermark(struct brk_replica *r) {
 /* ---- waiting for control entries ---- */
 
 void brk_replica_wait_journal(struct brk_replica *r, uint64_t lsn) {
-  struct brk_journal_shard *js = &r->sh->partitions->journals[r->dir];
+  struct brk_journal_shard *js = &r->sh->partitions->journals[dir_of(r)];
   if (lsn > js->need) js->need = lsn;
   if (r->waits) return;
   r->waits = true;
@@ -192,7 +197,7 @@ void brk_replica_ctl_wanted(struct brk_replica *r) {
 
 static void unlink_waiting(struct brk_replica *r) {
   if (!r->waits) return;
-  struct brk_replica **at = &r->sh->partitions->journals[r->dir].waiting;
+  struct brk_replica **at = &r->sh->partitions->journals[dir_of(r)].waiting;
   while (*at != r) {
     KP_ASSERT(*at != NULL, "%s-%d is not among those that wait", r->topic, r->partition);
     at = &(*at)->wait_next;
@@ -334,7 +339,7 @@ static void timer_fires(struct brk_shard *sh, struct brk_timer *t) {
 }
 
 void brk_journal_stir(struct brk_replica *r) {
-  stir(r->sh, &r->sh->partitions->journals[r->dir]);
+  stir(r->sh, &r->sh->partitions->journals[dir_of(r)]);
 }
 
 void brk_journal_shard_init(struct brk_shard *sh) {

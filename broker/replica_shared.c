@@ -6,6 +6,7 @@
 #include "broker/journal.h"
 #include "broker/leader.h"
 #include "broker/metadata_log.h"
+#include "broker/move.h"
 #include "broker/partitions.h"
 #include "broker/quorum.h"
 #include "broker/repair.h"
@@ -301,6 +302,7 @@ static void faults_fire(struct brk_shard *sh, struct brk_timer *t) {
   bool faulty = log_faulty(s->r->log);
   if (s->r->doomed || s->faulty == faulty) return;
   s->faulty = faulty;
+  s->rewrites++;
   brk_replica_step(s->r, (struct raft_event){.kind = RAFT_PASSIVE, .on = faulty});
 }
 
@@ -362,6 +364,14 @@ bool brk_replica_transfer(struct brk_replica *r, int32_t node) {
   raft_id to = node < 0 || !r->shared ? 0 : replica_on(r, node);
   if (!r->shared || r->doomed || (node >= 0 && to == 0)) return false;
   return brk_replica_try(r, (struct raft_event){.kind = RAFT_TRANSFER, .id = to});
+}
+
+bool brk_shared_retire(struct brk_replica *r) {
+  const struct brk_shared *s = r->shared;
+  if (r->raft.state != RAFT_LEADER) return !s->changing && !s->faulty && !log_faulty(r->log) && !r->ctl_lsn;
+  if (!brk_replica_transfer(r, -1) && r->appends.next == &r->appends)
+    brk_replica_step(r, (struct raft_event){.kind = RAFT_RESIGN});
+  return false;
 }
 
 bool brk_replica_reassign(struct brk_replica *r, const struct raft_config *want) {
@@ -527,6 +537,8 @@ void brk_partitions_receive(struct brk_shard *sh, uint64_t from, const struct kp
   if (!r && !sh->partitions->rouse.on && !KP_MUTANT(36)) return;
   if (!r && brk_replica_get(sh, topic_id, partition, &r) != KP_ERR_NONE) return;
   if (r->doomed || !r->shared || m->from != from) return;
+  /* A follower that is about to change its directory comes to rest: the records come again. */
+  if (n > 0 && sh->partitions->moves && brk_move_closed(sh, topic_id, partition)) return;
   struct brk_shared *s = r->shared;
   if (m->kind == RAFT_MSG_INSTALL) {
     brk_install_receive(r, m, records, n);

@@ -44,6 +44,7 @@ struct brk_shared {
   struct raft_pos change;
   enum { BRK_CHANGE_NONE, BRK_CHANGE_SAID, BRK_CHANGE_DONE } changing; /* said to the journal; done to the files */
   bool install;
+  uint32_t rewrites;           /* how often bytes that were durable may have changed: cuts, new beginnings, repairs */
   struct kp_buf snapshot;      /* what came with the new beginning */
   struct brk_timer again;      /* a log that is being compacted can't be dropped, and there is one cut a turn */
   struct brk_giving *giving;   /* beginnings that are under way to others */
@@ -97,6 +98,9 @@ enum kp_err brk_shared_enter(struct brk_replica *r, const struct brk_founding *f
 /* Raft starts: part of brk_replica_init. */
 void brk_shared_start(struct brk_replica *r);
 void brk_shared_free(struct brk_replica *r); /* no-op without */
+
+/* It is to be closed for a moment (move.h): asked again and again, it gives up the lead. true: it may be closed. */
+bool brk_shared_retire(struct brk_replica *r);
 
 /* Raft has no room for one more peer: there is some now. */
 bool brk_shared_grow(struct brk_replica *r);

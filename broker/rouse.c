@@ -1,6 +1,7 @@
 #include "broker/rouse.h"
 
 #include "broker/bury.h"
+#include "broker/move.h"
 #include "broker/partitions.h"
 #include "broker/quorum.h"
 #include "broker/server.h"
@@ -18,6 +19,7 @@ static bool open_one(struct brk_shard *sh, const struct brk_topic *t, int32_t pa
   struct brk_replica *r;
   if (brk_shard_of_partition(sh->server, &t->id, partition) != sh || brk_replica_find(sh, &t->id, partition))
     return false;
+  if (brk_move_closed(sh, &t->id, partition)) return false; /* its end comes back here */
   if (!brk_rouse_named(sh, t, partition)) {
     const struct log_group *g = log_journal_group_find(sh->server->dirs[0].journal, &t->id, partition);
     if (g && !log_group_forgotten(g)) brk_bury_unopened(sh, t, partition, true); /* moved while this node was down */

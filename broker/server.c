@@ -269,12 +269,13 @@ static void take_offline(struct brk_server *s, struct brk_shard *sh, int32_t dir
 
 void brk_server_disk_failed(struct brk_server *s, struct brk_shard *sh, int32_t dir, const char *topic,
                             int32_t partition) {
-  if (atomic_exchange(&s->dirs[dir].failed, true) && dir > 0) return;
+  bool goes_on = brk_dir_of_journal(s, dir) > 0;
+  if (atomic_exchange(&s->dirs[dir].failed, true) && goes_on) return;
   brk_trace(BRK_ERROR, "disk_failed",
             "partition=%s-%d dir=%s what=\"a write or an fsync failed: what it held is in doubt; %s\"", topic,
-            partition, s->dirs[dir].path, dir > 0 ? "its partitions are offline" : "stopping");
+            partition, s->dirs[dir].path, goes_on ? "its partitions are offline" : "stopping");
   brk_journal_doubt_cache(s);
-  if (dir > 0) {
+  if (goes_on) {
     take_offline(s, sh, dir);
     return;
   }
@@ -332,6 +333,8 @@ static enum kp_err open_partitions(struct brk_server *s, char *err_text, size_t 
 /* Votes are written before anything else is: a journal that begins anew can't wait until all logs are read. Without the
  * old one this node could vote twice in a term. */
 static enum kp_err settle_member(struct brk_server *s, char *err_text, size_t err_n) {
+  enum kp_err err = brk_dirs_check_member(s, err_text, err_n);
+  if (err != KP_ERR_NONE) return err;
   if (!s->journal_lost) return brk_journal_settle(s, err_text, err_n);
   snprintf(err_text, err_n,
            "%s: the journal is lost, and with it what this node had promised to the others: move the directory away, "

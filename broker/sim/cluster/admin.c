@@ -2,6 +2,7 @@
 #include "broker/sim/cluster/clients_int.h"
 #include "kproto/assert.h"
 #include "kproto/gen/alter_partition_reassignments.h"
+#include "kproto/gen/alter_replica_log_dirs.h"
 #include "kproto/gen/create_topics.h"
 #include "kproto/gen/delete_records.h"
 #include "kproto/gen/delete_topics.h"
@@ -160,7 +161,22 @@ static void move_others(struct sim_client *c) {
   if (sim_all->kinds.reassign && sim_one_in(r, 100)) reassign(c, topic, part);
 }
 
+static void dir_changed(struct sim_ask *a, const void *response) {
+  (void)a, (void)response;
+}
+
+/* Any node's replica of anything, to either of its directories. */
+static void change_dir(struct sim_client *c) {
+  struct sim_rng *r = &sim_all->more;
+  int32_t topic = (int32_t)sim_below(r, SIM_TOPICS + SIM_OTHERS), part = (int32_t)sim_below(r, SIM_PARTS);
+  struct kp_alter_replica_log_dirs_request_alter_replica_log_dir_topic t = {kp_str_of(sim_topic_name(topic)), &part, 1};
+  struct kp_alter_replica_log_dirs_request_alter_replica_log_dir d = {kp_str_of(sim_one_in(r, 2) ? "/d" : "/e"), &t, 1};
+  struct kp_alter_replica_log_dirs_request in = {&d, 1};
+  sim_ask(c->wires, sim_anybody(), 34, 2, &in, dir_changed, c, 0);
+}
+
 void sim_admin_step(struct sim_client *c) {
+  if (sim_all->kinds.dirs && sim_one_in(&sim_all->more, 40)) change_dir(c);
   int32_t topic = (int32_t)sim_below(sim_dice(), SIM_TOPICS), part = (int32_t)sim_below(sim_dice(), SIM_PARTS);
   if (sim_all->kinds.txns && sim_all->n >= 3) move_others(c);
   if (!c->there[topic] || sim_all->n < 3) return;

@@ -52,6 +52,8 @@ struct sim_kinds { /* of trouble that this seed has */
   bool shares; /* there is a share group */
   bool txns;   /* there are transactions, and leaders of internal topics change by order, too */
   /* from SIM_SEEDS_FULL on */
+  bool full;   /* disks fill up */
+  bool dirs;   /* nodes have two log.dirs, and logs move between them */
   bool probes; /* nodes that may not lead any more are asked what only a leader knows */
 };
 

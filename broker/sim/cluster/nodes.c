@@ -48,15 +48,17 @@ static void process(void *arg) {
   s->node_id = n->id;
   s->started_us = n->now_us;
   memcpy(s->dirs[0].path, "/d", 3);
-  s->dirs_n = 1;
+  memcpy(s->dirs[1].path, "/e", 3);
+  s->dirs_n = sim_all->kinds.dirs ? 2 : 1;
   memcpy(s->boot_id, n->boot_id, sizeof s->boot_id);
   n->server = s;
+  int64_t refused = sim_disk_counts(n->disk)->enospc;
   enum kp_err err = brk_listeners_parse(s, why, sizeof why);
   if (err == KP_ERR_NONE) listen_at(s);
   if (err == KP_ERR_NONE) err = brk_server_up(s, why, sizeof why);
   if (err != KP_ERR_NONE) {
     const struct sim_disk_faults *f = sim_disk_faults(n->disk);
-    if (err != KP_ERR_CLOSED && f->sync_eio == 0)
+    if (err != KP_ERR_CLOSED && f->sync_eio == 0 && sim_disk_counts(n->disk)->enospc == refused)
       sim_fail("a server starts on a disk that works", "node %d: %s: %s", n->id, kp_err_name(err), why);
     say_end(h, "not started", err, why);
     return;
@@ -256,6 +258,7 @@ static void make_disk(struct sim_host *h, uint64_t seed) {
   sim_disk_faults(n->disk)->sync_us_max = h->sync_us_max;
   struct log_io *io = sim_disk_io(n->disk);
   enum kp_err err = io->ops->mkdir(io, "/d");
+  if (err == KP_ERR_NONE && sim_all->kinds.dirs) err = io->ops->mkdir(io, "/e");
   if (err == KP_ERR_NONE) err = io->ops->sync_dir(io, "/");
   KP_ASSERT(err == KP_ERR_NONE, "err=%d", (int)err);
 }

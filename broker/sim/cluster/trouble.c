@@ -11,7 +11,7 @@ void sim_faults_print(void) {
   static const char *const names[SIM_FAULTS] = {
       "nodes killed",      "power cuts", "in the middle of a change", "stopped",      "paused",         "links cut",
       "connections reset", "slow",       "clocks that drift",         "clocks jumps", "disks replaced", "failing syncs",
-      "bits flipped"};
+      "bits flipped",      "full disks"};
   printf("trouble:");
   for (int i = 0; i < SIM_FAULTS; i++) printf("%s %s %lld", i > 0 ? "," : "", names[i], (long long)sim_faults[i]);
   printf("\n");
@@ -35,6 +35,8 @@ void sim_trouble_draw_all(void) {
   if (sim_all->w.seed >= SIM_SEEDS_LATE) sim_net_late(SIM_NODES_MAX + 1);
   if (sim_all->w.seed < SIM_SEEDS_FULL) return;
   k->probes = sim_one_in(r, 2);
+  k->full = sim_one_in(r, 4);
+  k->dirs = sim_one_in(r, 4);
 }
 
 void sim_trouble_draw(void) {
@@ -69,6 +71,7 @@ void sim_trouble_end(void) {
     if (h->clock_rate != 1000) sim_host_drift(h, 1000);
     sim_disk_dies_in(h->node.disk, -1);
     sim_disk_faults(h->node.disk)->sync_eio = 0;
+    sim_disk_faults(h->node.disk)->capacity = INT64_MAX;
   }
 }
 
@@ -145,7 +148,7 @@ void sim_trouble_rot(struct sim_host *h) {
   struct sim_victim v;
   if (!sim_all->kinds.rot || h != rotten()) return;
   for (int tries = 0; tries < 20; tries++) {
-    if (!sim_disk_pick(h->node.disk, ".log", &v) || strncmp(v.path, "/d/__", 5) == 0) continue;
+    if (!sim_disk_pick(h->node.disk, ".log", &v) || strstr(v.path, "/__")) continue;
     int64_t at = sim_below(r, v.n), batch = 0;
     struct kp_batch b;
     while (kp_batch_parse(v.p + batch, (size_t)(v.n - batch), &b) == KP_ERR_NONE && batch + b.size <= at)
@@ -168,10 +171,21 @@ static void jump(struct sim_host *h) {
   sim_note("its clock jumps: %lld ms ahead", (long long)ahead);
 }
 
+/* Somebody else takes all but a little of its disk, or gives it back. */
+static void fill(struct sim_host *h) {
+  int64_t *capacity = &sim_disk_faults(h->node.disk)->capacity;
+  bool fills = *capacity == INT64_MAX;
+  *capacity = fills ? sim_disk_used(h->node.disk) + sim_below(&sim_all->more, 20000) : INT64_MAX;
+  sim_faults[SIM_DISK_FULL] += fills;
+  sim_all->w.node = &h->node;
+  sim_note("its disk %s", fills ? "is nearly full" : "has room");
+}
+
 void sim_trouble(void) {
   struct sim_rng *r = &sim_all->trouble;
   const struct sim_kinds *k = &sim_all->kinds;
   if (k->hunts) sim_hunt();
+  if (k->full && sim_one_in(&sim_all->more, 50)) fill(&sim_all->hosts[sim_between(&sim_all->more, 1, sim_all->n)]);
   if (k->rot && sim_one_in(r, 40)) sim_host_stop(rotten());
   if (k->jumps && sim_one_in(&sim_all->more, 50)) {
     struct sim_host *h = &sim_all->hosts[sim_between(&sim_all->more, 1, sim_all->n)];

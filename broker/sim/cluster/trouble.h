@@ -18,6 +18,7 @@ enum sim_fault {
   SIM_DISK_REPLACED,
   SIM_SYNC_FAILS,
   SIM_BIT_FLIPPED,
+  SIM_DISK_FULL,
   SIM_FAULTS
 };
 extern int64_t sim_faults[SIM_FAULTS]; /* so many, in all seeds of this process */

@@ -475,14 +475,16 @@ static void check_epochs(const struct group *g, const struct sim_host *h) {
   snprintf(path, sizeof path, "/d/%.31s-%d", g->topic, g->partition);
   log_epochs_init(&es);
   enum kp_err err = log_epochs_read(&es, sim_disk_io(h->node.disk), path);
+  path[1] = 'e';
+  if (err == KP_ERR_NOT_FOUND) err = log_epochs_read(&es, sim_disk_io(h->node.disk), path);
   kp_offset first = es.n > 0 ? es.e[0].start_offset : 0;
   for (int32_t i = 0; i < g->n; i++) {
     const struct committed *c = &g->log[i];
     if (c->base < g->on[node].start || c->base < first || c->next > g->on[node].commit.off) continue;
     if (err != KP_ERR_NONE || log_epochs_of(&es, c->base) != c->epoch)
       sim_fail("leader-epoch-checkpoint is that of the batches",
-               "%s node %d offset %lld: %d in the batch, %d in the file (%s)", path, node, (long long)c->base, c->epoch,
-               log_epochs_of(&es, c->base), kp_err_name(err));
+               "%s node %d offset %lld: %d in the batch, %d in the file (%s)", path + 3, node, (long long)c->base,
+               c->epoch, log_epochs_of(&es, c->base), kp_err_name(err));
   }
   log_epochs_done(&es);
 }
@@ -494,11 +496,11 @@ void sim_watch_stopped(const struct sim_host *h) {
     if (groups[i].on[h->node.id].life == h->starts && !groups[i].compacted) check_epochs(&groups[i], h);
 }
 
-static bool durable_on(const struct sim_host *h, const struct sim_said *s) {
+static bool durable_on(const struct sim_host *h, const char *dir, const struct sim_said *s) {
   char path[200];
   struct newest f = {.upto = s->base, .base = -1};
   if (sim_disk_dead(h->node.disk)) return false;
-  int put = snprintf(path, sizeof path, "/d/%s-%d", sim_topic_name(s->topic), s->part);
+  int put = snprintf(path, sizeof path, "%s/%s-%d", dir, sim_topic_name(s->topic), s->part);
   sim_disk_names(h->node.disk, path, look_at_name, &f);
   if (f.base < 0) return false;
   snprintf(path + put, sizeof path - (size_t)put, "/%020lld.log", (long long)f.base);
@@ -526,7 +528,8 @@ void sim_watch_durable(int64_t id) {
   /* Behind bytes that are being repaired a disk counts nothing as durable. */
   bool unknown = lost || sim_all->kinds.pairs || sim_all->kinds.rot;
   int32_t on = 0, want = sim_all->n >= 3 && !unknown ? 2 : 1;
-  for (int32_t i = 1; i <= sim_all->n; i++) on += durable_on(&sim_all->hosts[i], s);
+  for (int32_t i = 1; i <= sim_all->n; i++)
+    on += durable_on(&sim_all->hosts[i], "/d", s) || durable_on(&sim_all->hosts[i], "/e", s);
   if (on < want)
     sim_fail("what is acknowledged is on the disks of a majority", "batch %lld, %s-%d offset %lld, is on %d of %d",
              (long long)id, sim_topic_name(s->topic), s->part, (long long)s->base, on, want);

@@ -71,10 +71,10 @@ void sim_watch_raft(int32_t group, const struct brk_replica *r, const struct sim
   struct log_state st;
   if (!f->others) return;
   log_get_state(r->log, &st);
-  bool same_life = s->life == h->starts, same = same_life && s->opened == r->opened;
+  bool same = s->life == h->starts && s->opened == r->opened;
   /* Who had moved away begins anew. */
   bool moves = sim_all->kinds.reassign && sim_all->n > 3;
-  if (s->life > 0 && !same_life && !moves && s->disk == h->disks && s->id == f->id) check_start(s, r, h->node.id);
+  if (s->life > 0 && !same && !moves && s->disk == h->disks && s->id == f->id) check_start(s, r, h->node.id);
   if (!r->config.page_cache && f->data_durable > st.durable_offset && f->data_durable > st.log_start_offset)
     sim_fail("what counts as durable is on the disk", "%s-%d node %d: up to %lld, the log says %lld", r->topic,
              r->partition, h->node.id, (long long)f->data_durable, (long long)st.durable_offset);
