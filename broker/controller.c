@@ -376,7 +376,7 @@ static void confirmed(struct brk_read *q, bool leads) {
 /* "It exists", "it is so already": true only if no other controller has changed it meanwhile. */
 static void answer_unwritten(struct brk_controller *c) {
   bool asked = false;
-  for (const struct brk_change *ch = c->group; ch; ch = ch->next) asked = asked || ch->req;
+  for (const struct brk_change *ch = c->group; ch; ch = ch->next) asked = asked || ch->req || ch->reads;
   brk_image_unref(c->next);
   c->next = NULL;
   c->read.done = confirmed;

@@ -49,6 +49,7 @@ struct brk_change {
   void (*done)(struct brk_change *ch, enum kp_err err); /* err: the write's, e.g. KAFKA_STORAGE_ERROR */
   void *arg;
   struct brk_req *req;
+  bool reads; /* as with a req: where it writes nothing, it is done when a majority has confirmed this controller */
   struct brk_call call; /* controller's own */
   void *records;        /* controller's own */
   enum kp_err err;      /* controller's own */

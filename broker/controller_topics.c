@@ -162,7 +162,7 @@ void brk_controller_autocreate(struct brk_shard *from, struct brk_autocreate *a)
     brk_peer_call(from, &a->call);
     return;
   }
-  a->change = (struct brk_change){.plan = autocreate_plan, .done = autocreate_done, .arg = a};
+  a->change = (struct brk_change){.plan = autocreate_plan, .done = autocreate_done, .arg = a, .reads = true};
   brk_controller_submit(from, &a->change);
 }
 

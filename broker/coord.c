@@ -63,6 +63,7 @@ static void unload(struct slot *s) {
   brk_timer_cancel(s->all->sh, &s->step);
   if (s->c.state) {
     brk_coord_writes_abandon(&s->c);
+    brk_coord_catch_up_end(&s->c);
     s->c.kind->free(s->c.state);
   }
   s->c.state = NULL;
@@ -160,7 +161,8 @@ static enum kp_err load_begin(struct brk_coords *cs, struct slot *s, int32_t par
                             .sh = cs->sh,
                             .shared = cs->shared,
                             .partition = partition,
-                            .epoch = r->leader_epoch};
+                            .epoch = r->leader_epoch,
+                            .may_lag = r->shared != NULL};
   s->c.writes_tail = &s->c.writes;
   s->c.state = cs->kind->make(&s->c);
   s->next = st.log_start_offset;
@@ -263,13 +265,17 @@ void *brk_coords_find(struct brk_coords *cs, struct kp_str key, enum kp_err *ret
   return NULL;
 }
 
-void brk_coords_confirm(struct brk_coords *cs, struct kp_str key, struct brk_read *q) {
+static void confirm(struct brk_coords *cs, int32_t partition, struct brk_read *q) {
   bool alone = !brk_cluster(cs->sh->server); /* its log may rest, and stays closed */
-  struct brk_replica *r = alone ? NULL : brk_replica_find(cs->sh, &cs->topic_id, brk_java_bucket(key, cs->slots_n));
+  struct brk_replica *r = alone ? NULL : brk_replica_find(cs->sh, &cs->topic_id, partition);
   if (r)
     brk_read_index(r, q);
   else
     q->done(q, alone);
+}
+
+void brk_coords_confirm(struct brk_coords *cs, struct kp_str key, struct brk_read *q) {
+  confirm(cs, brk_java_bucket(key, cs->slots_n), q);
 }
 
 void *brk_coords_each(struct brk_coords *cs, int32_t *i, enum kp_err *ret_err) {
@@ -295,12 +301,29 @@ bool brk_coords_at_work(const struct brk_coords *cs, int32_t partition) {
 
 /* ---- calls ---- */
 
+static void send_confirmed(struct brk_read *q, bool leads) {
+  struct brk_coord_send *s = KP_CONTAINER(q, struct brk_coord_send, read);
+  s->reads = false;
+  if (leads) {
+    s->call.run(s->owner, &s->call);
+    return;
+  }
+  s->fail(s, KP_ERR_NOT_COORDINATOR);
+  brk_call_reply(s->owner, &s->call);
+}
+
 static void send_run(struct brk_shard *owner, struct brk_call *call) {
   struct brk_coord_send *s = BRK_MAP_ENTRY(call, struct brk_coord_send, call);
   struct brk_coords *cs = owner->coords[s->id];
   const struct brk_topic *t = topic_of(cs);
   enum kp_err err = KP_ERR_NOT_COORDINATOR;
   void *state = t && s->partition < t->partitions_n ? loaded(cs, t, s->partition, &err) : NULL;
+  if (state && s->reads) {
+    s->owner = owner;
+    s->read.done = send_confirmed;
+    confirm(cs, s->partition, &s->read);
+    return;
+  }
   if (state) {
     s->run(s, state);
     return;

@@ -35,8 +35,10 @@ struct brk_coord {
   struct brk_shard *sh;
   void *shared; /* of this kind on this shard: kind->begin */
   int32_t partition;
-  kp_epoch epoch; /* of the partition's leader, so of the coordinator */
-  void *state;    /* kind->make */
+  kp_epoch epoch;                      /* of the partition's leader, so of the coordinator */
+  void *state;                         /* kind->make */
+  bool may_lag;                        /* the image may be older than what the log speaks of */
+  struct brk_coord_catch_up *catch_up; /* coord_image.c's own */
   /* coord_write.c's own */
   struct brk_coord_write *writes, **writes_tail; /* under way, oldest first */
   uint64_t writes_seq;
@@ -62,7 +64,13 @@ struct brk_coord_kind {
   void (*free)(void *state); /* with its timers; requests are forgotten */
   /* May be NULL. Loaded ones only. */
   void (*topic_deleted)(void *state, const struct brk_topic *t);
+  void (*caught_up)(void *state); /* brk_coord_unknown_is_deleted had said no, and says yes now */
 };
+
+/* Is a topic or partition that the log speaks of, and the image lacks, deleted? false: it may be too new for this node;
+ * that is found out, and true from then on. Loaded ones only. */
+bool brk_coord_unknown_is_deleted(struct brk_coord *c);
+void brk_coord_catch_up_end(struct brk_coord *c); /* the frame's: c ends */
 
 /* ---- finding ---- */
 
@@ -78,7 +86,10 @@ struct brk_coord_send {
    * No reply. */
   void (*fail)(struct brk_coord_send *s, enum kp_err err);
   void (*done)(struct brk_coord_send *s); /* after either, where it came from; possibly within brk_coord_send */
+  bool reads;                             /* its answer follows no write, and must not be stale: read_index.h */
   /* coord.c's own */
+  struct brk_shard *owner;
+  struct brk_read read;
   enum brk_coord_id id;
   int32_t partition;
   struct brk_call call;

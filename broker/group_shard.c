@@ -123,7 +123,8 @@ static enum kp_err replay(void *state, const struct kp_batch *b, bool live) {
 }
 
 /* A crash may have come between a topic's deletion and the tombstones of its offsets. */
-static void drop_orphans(struct brk_coordinator *c) {
+static void drop_orphans(void *state) {
+  struct brk_coordinator *c = state;
   const struct brk_image *img = c->at->sh->image;
   for (struct brk_map_node *gn = brk_map_next(&c->groups, NULL); gn; gn = brk_map_next(&c->groups, gn)) {
     const struct brk_group *g = BRK_MAP_ENTRY(gn, struct brk_group, by_id);
@@ -133,7 +134,7 @@ static void drop_orphans(struct brk_coordinator *c) {
       struct kp_uuid id = {{0}};
       for (int32_t i = 0; i < t->n && kp_uuid_is_zero(&id); i++)
         if (!brk_image_topic_by_id(img, &t->rows[i].topic_id)) id = t->rows[i].topic_id;
-      if (!kp_uuid_is_zero(&id)) brk_offsets_topic_deleted(c, t->name, &id);
+      if (!kp_uuid_is_zero(&id) && brk_coord_unknown_is_deleted(c->at)) brk_offsets_topic_deleted(c, t->name, &id);
     }
   }
 }
@@ -168,4 +169,5 @@ const struct brk_coord_kind brk_group_kind = {.topic = {"__consumer_offsets", 18
                                               .loaded = loaded,
                                               .stop = stop,
                                               .free = done,
-                                              .topic_deleted = topic_deleted};
+                                              .topic_deleted = topic_deleted,
+                                              .caught_up = drop_orphans};

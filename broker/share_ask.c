@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "broker/group_map.h"
+#include "broker/loop.h"
 #include "broker/peer.h"
 #include "broker/quorum.h"
 #include "broker/share_state.h"
@@ -43,7 +44,7 @@ static void again_fires(struct brk_shard *sh, struct brk_timer *t) {
 }
 
 static void later(struct route *r, enum kp_err err) {
-  if (r->from->mono_ms >= r->until_ms) {
+  if (r->from->mono_ms >= r->until_ms || r->from->loop->stopping) {
     end(r, err);
     return;
   }

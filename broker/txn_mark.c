@@ -158,7 +158,7 @@ static int32_t *find_leaders(struct brk_txn *t) {
   int32_t *leaders = brk_alloc(((size_t)s->n + 1) * sizeof *leaders);
   for (int32_t i = 0; i < s->n;) {
     leaders[i] = t->c->env->leader(t->c->env->sh, s->rows[i].topic, s->rows[i].partition);
-    if (leaders[i] == BRK_TXN_GONE && !s->rows[i].marking)
+    if (leaders[i] == BRK_TXN_GONE && !s->rows[i].marking && brk_coord_unknown_is_deleted(t->c->at))
       brk_txn_places_remove(s, &s->rows[i]);
     else
       i++;

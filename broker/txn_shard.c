@@ -34,6 +34,7 @@ static void ask_done(struct brk_coord_send *to) {
 
 void brk_txn_ask(struct brk_shard *from, struct brk_txn_op *op) {
   op->to = (struct brk_coord_send){.run = ask_run, .fail = ask_fail, .done = ask_done};
+  op->to.reads = op->run == brk_txn_verify; /* a deposed coordinator would let in records that no marker ends */
   brk_coord_send(from, BRK_COORD_TXNS, op->id, &op->to);
 }
 

@@ -281,7 +281,7 @@ static void fetched(struct sim_ask *a, const void *response) {
     return;
   }
   if (p->error_code == KP_ERR_OFFSET_OUT_OF_RANGE && sim_retaining(l->topic)) {
-    ask_start(c, l);
+    if (c->leader[l->topic][l->part] > 0) ask_start(c, l);
     return;
   }
   if (p->error_code == KP_ERR_OFFSET_OUT_OF_RANGE)

@@ -54,6 +54,7 @@ struct sim_kinds { /* of trouble that this seed has */
   /* from SIM_SEEDS_FULL on */
   bool full;   /* disks fill up */
   bool dirs;   /* nodes have two log.dirs, and logs move between them */
+  bool lag;    /* one node's image falls behind while its partitions go on */
   bool probes; /* nodes that may not lead any more are asked what only a leader knows */
 };
 
@@ -71,6 +72,7 @@ struct sim_cluster {
   struct sim_rng net, trouble, more; /* more: of what only SIM_SEEDS_ALL have */
   int64_t wiped_us; /* when a disk was replaced last, 0 = none: a second one might have had the only copy */
   int32_t wiped_n;
+  int32_t uninformed; /* the node whose image falls behind, 0 = none */
   struct sim_hunt hunt;
   struct sim_clients *clients;
   struct sim_truth *truth;

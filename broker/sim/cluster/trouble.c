@@ -8,10 +8,11 @@
 int64_t sim_faults[SIM_FAULTS];
 
 void sim_faults_print(void) {
-  static const char *const names[SIM_FAULTS] = {
-      "nodes killed",      "power cuts", "in the middle of a change", "stopped",      "paused",         "links cut",
-      "connections reset", "slow",       "clocks that drift",         "clocks jumps", "disks replaced", "failing syncs",
-      "bits flipped",      "full disks"};
+  static const char *const names[SIM_FAULTS] = {"nodes killed",      "power cuts",     "in the middle of a change",
+                                                "stopped",           "paused",         "links cut",
+                                                "connections reset", "slow",           "clocks that drift",
+                                                "clocks jumps",      "disks replaced", "failing syncs",
+                                                "bits flipped",      "full disks",     "images that lag"};
   printf("trouble:");
   for (int i = 0; i < SIM_FAULTS; i++) printf("%s %s %lld", i > 0 ? "," : "", names[i], (long long)sim_faults[i]);
   printf("\n");
@@ -37,6 +38,7 @@ void sim_trouble_draw_all(void) {
   k->probes = sim_one_in(r, 2);
   k->full = sim_one_in(r, 4);
   k->dirs = sim_one_in(r, 4);
+  k->lag = sim_one_in(r, 4);
 }
 
 void sim_trouble_draw(void) {
@@ -60,6 +62,7 @@ static void cut(int32_t a, int32_t b, bool on) {
 
 void sim_trouble_end(void) {
   if (sim_all->kinds.hunts) sim_hunt_end();
+  sim_all->uninformed = 0;
   for (int32_t a = 0; a < SIM_HOSTS; a++) {
     sim_net_delay(a, 500);
     for (int32_t b = 0; b < SIM_HOSTS; b++) sim_net_cut(a, b, false);
@@ -181,10 +184,17 @@ static void fill(struct sim_host *h) {
   sim_note("its disk %s", fills ? "is nearly full" : "has room");
 }
 
+static void lag(void) {
+  sim_all->uninformed = sim_all->uninformed ? 0 : (int32_t)sim_between(&sim_all->more, 1, sim_all->n);
+  sim_faults[SIM_IMAGE_LAGS] += sim_all->uninformed > 0;
+  sim_note("no metadata reaches node %d", sim_all->uninformed);
+}
+
 void sim_trouble(void) {
   struct sim_rng *r = &sim_all->trouble;
   const struct sim_kinds *k = &sim_all->kinds;
   if (k->hunts) sim_hunt();
+  if (k->lag && sim_one_in(&sim_all->more, sim_all->uninformed ? 60 : 8)) lag();
   if (k->full && sim_one_in(&sim_all->more, 50)) fill(&sim_all->hosts[sim_between(&sim_all->more, 1, sim_all->n)]);
   if (k->rot && sim_one_in(r, 40)) sim_host_stop(rotten());
   if (k->jumps && sim_one_in(&sim_all->more, 50)) {

@@ -19,6 +19,7 @@ enum sim_fault {
   SIM_SYNC_FAILS,
   SIM_BIT_FLIPPED,
   SIM_DISK_FULL,
+  SIM_IMAGE_LAGS,
   SIM_FAULTS
 };
 extern int64_t sim_faults[SIM_FAULTS]; /* so many, in all seeds of this process */

@@ -2,6 +2,7 @@
  * before it leaves. Most of what a broken promise leaves behind is mended within milliseconds, and not to be seen when
  * a step is over (watch_raft.c). Linked with --wrap. */
 #include "broker/controller.h"
+#include "broker/quorum.h"
 #include "broker/sim/cluster/watch.h"
 #include "raft/raft_int.h"
 
@@ -128,5 +129,8 @@ bool __wrap_raft_next(struct raft *r, int64_t now_ms, struct raft_msg *ret) {
     sim_fail(broken, "%s-%d node %d, term %d, to %llx: (%d,%lld,%u)", replica_of(r)->topic, replica_of(r)->partition,
              sim_all->w.node->id, r->term, (unsigned long long)ret->to, ret->pos.epoch, (long long)ret->pos.off,
              ret->pos.ctl);
-  return true;
+  /* Trouble, not a promise: the controller's records get lost on their way to that node, and nothing else. */
+  bool lost = ret->kind == RAFT_MSG_APPEND && ret->end > ret->pos.off && replica_of(r)->metadata &&
+              brk_raft_node(ret->to) == sim_all->uninformed;
+  return !lost || __wrap_raft_next(r, now_ms, ret);
 }
