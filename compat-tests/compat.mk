@@ -125,7 +125,7 @@ $(DOOR_LIBS)/.done: compat-tests/java/pom.xml
 door: build/kask kafka-jars $(if $(KAFKA),$(DOOR_LIBS)/.done)
 	$(if $(KAFKA),DOOR_KAFKA_LIBS=$(abspath $(DOOR_LIBS))) python3 compat-tests/door/run.py $(if $(ROUNDS),--rounds $(ROUNDS))
 
-# Three nodes under load, with nodes that die and networks that part; BROKER=kafka, ONLY=kill-leader, SECONDS=600 of faults at random, SEED=7.
+# Three nodes under load, with nodes that die and networks that part; BROKER=kafka, ONLY=kill-leader, SECONDS=600 of faults at random, NODES=5, SEED=7.
 CLUSTER_CLIENTS := build/cluster-clients
 # The program that clusters are upgraded from: of the last release, or until there is one of the first commit whose nodes are to go on.
 UPGRADE_FROM := 999176a
@@ -137,7 +137,7 @@ $(KASK_BEFORE)/build/kask:
 	@mkdir -p $(KASK_BEFORE)
 	git archive $(UPGRADE_FROM) | tar -x -C $(KASK_BEFORE)
 	$(MAKE) -s -j2 -C $(KASK_BEFORE) CFLAGS_release=-O1 WERROR=0 build/kask >/dev/null
-$(CLUSTER_CLIENTS)/program: $(addprefix compat-tests/franz-go/,cluster/main.go go.mod go.sum)
+$(CLUSTER_CLIENTS)/program: $(wildcard $(addprefix compat-tests/franz-go/,cluster/*.go go.mod go.sum))
 	@mkdir -p $(@D)
 	cd compat-tests/franz-go/cluster && ROOT=$(CURDIR) BUILD=$(abspath $(@D)) ../../golib/build
 $(CLUSTER_CLIENTS)/JavaClient.class: compat-tests/cluster/JavaClient.java | kafka-jars
@@ -153,7 +153,7 @@ cluster-test: build/kask
 endif
 cluster-test: kafka-jars $(CRASH_VENV) $(CLUSTER_PROGRAMS)
 	KAFKA_LIBS=$(abspath $(KAFKA_LIBS)) $(CRASH_VENV) compat-tests/cluster/run.py --broker $(BROKER) \
-	  $(if $(ONLY),--only $(ONLY)) $(if $(SECONDS),--seconds $(SECONDS)) $(if $(SEED),--seed $(SEED))
+	  $(if $(ONLY),--only $(ONLY)) $(if $(SECONDS),--seconds $(SECONDS)) $(if $(NODES),--nodes $(NODES)) $(if $(SEED),--seed $(SEED))
 
 # Other clients' own test suites: SUITE=librdkafka or franz-go; NODES=3, ONLY=0103, TIMES=3; RECORD=1 BROKER=kafka writes what Kafka passes.
 .PHONY: suites

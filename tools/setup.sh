@@ -5,7 +5,7 @@
 set -eu
 
 build="gcc make libc6-dev zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libssl-dev librocksdb-dev"
-test="libcmocka-dev librdkafka-dev kcat python3 python3-venv pkg-config openjdk-17-jdk-headless maven strace nodejs npm g++ cargo-web nftables iproute2"
+test="libcmocka-dev librdkafka-dev kcat python3 python3-venv pkg-config openjdk-17-jdk-headless maven strace nodejs npm g++ cargo-web nftables iproute2 e2fsprogs libfaketime"
 model="gcc libc6-dev python3 spin"
 lint="clang-19 clang-tidy-19 clang-format-19 libclang-rt-19-dev cppcheck"
 

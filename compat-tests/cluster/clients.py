@@ -206,19 +206,20 @@ class Member(Reader):
 
 
 class Load:
-    """All of them on one topic. finish() ends the writers, then lets every reader read to the end."""
+    """All of them on one topic. finish() ends the writers, then lets every reader read to the end. growing: a topic whose number of
+    partitions is one of the things that are probed for linearizability; without it none is."""
 
-    def __init__(self, cluster, topic, partitions, directory, rate=100):
+    def __init__(self, cluster, topic, partitions, directory, growing=None, rate=100):
         self.cluster, self.topic, self.partitions, self.directory = cluster, topic, partitions, directory
         self.bootstrap = bootstrap = cluster.bootstrap
-        self.complaints = []
+        self.complaints, self.judged = [], 0
         os.makedirs(directory, exist_ok=True)
         self.writers = [Writer(self, "rdkafka-1", rate), Writer(self, "rdkafka-2", rate), Once(self, "once")]
         self.readers = [Reader(self, "reader"), Member(self, "member-1"), Member(self, "member-2")]
         arguments = [bootstrap, topic, str(partitions)]
-        self.others = {name: subprocess.Popen([*command, *arguments, os.path.join(directory, name), str(rate)], stdin=subprocess.PIPE,
+        self.others = {name: subprocess.Popen([*command, *arguments, os.path.join(directory, name), str(rate), *more], stdin=subprocess.PIPE,
                                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-                       for name, command in (("java", JAVA), ("franz", FRANZ))}
+                       for name, command, more in (("java", JAVA, []), ("franz", FRANZ, [growing] if growing else []))}
         for client in self.writers + self.readers:
             client.start()
         for name, process in self.others.items():
@@ -236,7 +237,11 @@ class Load:
             process.stdin.flush()
         for name, process in self.others.items():
             out, _ = process.communicate(timeout=3 * CATCH_UP_SECONDS)
-            self.complaints += ["%s: %s" % (name, line) for line in out.splitlines()]
+            for line in out.splitlines():
+                if line.startswith("judged "):
+                    self.judged = int(line.split()[1])
+                else:
+                    self.complaints.append("%s: %s" % (name, line))
         ends = self.ends()
         for client in self.readers:
             client.ends = ends

@@ -4,6 +4,7 @@ enter() starts the program again in namespaces of its own (network, mounts, proc
 makes is gone when the program ends, however it ends, and nothing of it can be seen from outside. Clients live with the program, on the
 bridge; cuts are between nodes. A cut drops packets in one direction, at the receiver.
 """
+import contextlib
 import os
 import subprocess
 import sys
@@ -43,7 +44,7 @@ class Network:
             os.makedirs("/run/netns", exist_ok=True)
             run("mount", "-t", "tmpfs", "tmpfs", "/run/netns")
             run("ip", "link", "set", "lo", "up")
-            run("ip", "link", "add", "cluster", "type", "bridge")
+            run("ip", "link", "add", "cluster", "address", "02:00:00:00:77:fe", "type", "bridge")  # whichever ports it has
             run("ip", "address", "add", "10.77.0.254/24", "dev", "cluster")
             run("ip", "link", "set", "cluster", "up")
         for i in range(1, count + 1):
@@ -74,10 +75,30 @@ class Network:
         """Nothing that `sender` sends arrives at `receiver`; the other way is open."""
         run(*self.prefix(receiver), "nft", "add rule inet cuts input ip saddr %s drop" % self.host(sender))
 
+    def refuse(self, sender, receiver):
+        """As a firewall that rejects: the sender takes the other for dead at once, who hears nothing of it."""
+        run(*self.prefix(receiver), "nft", "add rule inet cuts input ip saddr %s meta l4proto tcp reject with tcp reset" % self.host(sender))
+
     def part(self, a, b):
         """Both ways."""
         self.cut(a, b)
         self.cut(b, a)
+
+    @staticmethod
+    @contextlib.contextmanager
+    def far_away(i):
+        """A bad line lies between host i and everybody else, clients too."""
+        program = os.path.join(os.path.dirname(os.path.abspath(__file__)), "bad_line.py")
+        with subprocess.Popen([sys.executable, program, "here", "there"], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as line:
+            assert line.stdout.readline(), "skipped, because there are no tap devices"
+            run("ip", "link", "add", "far", "up", "type", "bridge")
+            try:
+                for device, bridge in (("here", "cluster"), ("there", "far"), ("n%d" % i, "far")):
+                    run("ip", "link", "set", device, "master", bridge, "up")
+                yield
+            finally:
+                run("ip", "link", "set", "n%d" % i, "master", "cluster")
+                run("ip", "link", "delete", "far")
 
     def heal(self):
         for i in range(1, self.count + 1):

@@ -13,6 +13,7 @@ import time
 import confluent_kafka as ck
 
 from harness.broker import HOST, Kafka, Kask, free_port
+from machines import Machine
 from wire import Conn  # raw-groups/
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -91,6 +92,14 @@ class Cluster:
         with concurrent.futures.ThreadPoolExecutor() as pool:
             self.nodes = dict(zip(ids, pool.map(node, ids)))
         self.down, self.paused, self.complaints = set(ids), set(), []
+        self.machines = {}
+
+    def build_machines(self):
+        """Before the first start: each node gets a disk and a clock of its own (machines.py)."""
+        Machine.prepare(self.directory)
+        for i, node in self.nodes.items():
+            self.machines[i] = Machine(node)
+            self.wipe(i)
 
     @property
     def bootstrap(self):
@@ -230,6 +239,11 @@ class Cluster:
             return row["errorCode"] == 0 and row["leaderId"] in self.up() and row["leaderId"]
         return wait_until("there is an active controller", known)
 
+    def controller_time(self):
+        """Its time of day, in seconds."""
+        answer = self.call("DescribeQuorum", 1, topics=[{"topicName": "__cluster_metadata", "partitions": [{"partitionIndex": 0}]}])
+        return max((voter["lastCaughtUpTimestamp"] for t in answer["topics"] for voter in t["partitions"][0]["currentVoters"]), default=0) / 1000
+
     def create(self, topic, partitions=2, replicas=3, assignment=None, **configs):
         """assignment: {partition: [node]} instead of the two numbers. Returns when each partition has a leader and all its replicas in sync."""
         rows = [{"partitionIndex": p, "brokerIds": nodes} for p, nodes in (assignment or {}).items()]
@@ -238,6 +252,11 @@ class Cluster:
         answer = self.call("CreateTopics", 7, topics=[wanted], timeoutMs=30000)["topics"][0]
         assert answer["errorCode"] == 0, answer
         self.wait_in_sync(topic)
+
+    def wait_whole(self):
+        """Until all topics are in sync, Kafka's own too."""
+        for topic in self.call("Metadata", 12, topics=None)["topics"]:
+            self.wait_in_sync(topic["name"])
 
     def wait_in_sync(self, topic, seconds=WAIT_SECONDS):
         """Until every node that is up names a leader for each partition, and all replicas are in sync."""

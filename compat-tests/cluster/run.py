@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """A cluster judged from outside: real clients, Kafka's own tools, nodes that die and networks that part. Prints `N passed, N failed`.
 
-usage: compat-tests/cluster/run.py [--broker kask|kafka] [--only WORD,WORD] [--seconds N] [--seed N] [--name NAME] [--list]
+usage: compat-tests/cluster/run.py [--broker kask|kafka] [--only WORD,WORD] [--seconds N] [--nodes 5] [--seed N] [--name NAME] [--list]
   --only      tests whose name has one of the words in it
   --seconds   of faults drawn at random, one after the other, after those that have a test each (0: none)
-needs: confluent-kafka, Kafka's jars (make cluster-test brings both); nft and the right to make network namespaces
+  --nodes     of the cluster that has those
+needs: confluent-kafka, Kafka's jars (make cluster-test brings both); nft and the right to make network namespaces and loop devices
 """
 import argparse
 import contextlib
@@ -24,6 +25,8 @@ sys.path[:0] = [HERE, *(os.path.join(ROOT, "compat-tests", folder) for folder in
 
 import basics  # noqa: E402
 import faults  # noqa: E402
+import machines  # noqa: E402
+import moves  # noqa: E402
 import network  # noqa: E402
 import quotas  # noqa: E402
 import replicas  # noqa: E402
@@ -90,14 +93,15 @@ def plain(cluster, body):
     return remark
 
 
-def under_load(run, cluster, fault, name):
-    """The fault, with clients at work before, during and after; what they say and what they saw."""
+def under_load(run, cluster, fault, name, probed=True):
+    """The fault, with clients at work before, during and after; what they say and what they saw. probed: for linearizability."""
     directory = os.path.join(run.directory, "histories", name)
     cluster.create(name, PARTITIONS)
-    load = Load(cluster, name, PARTITIONS, directory)
+    cluster.create(name + "-grows", 1)
+    load = Load(cluster, name, PARTITIONS, directory, name + "-grows" if probed and run.args.broker == "kask" else None)
     try:
         time.sleep(1)
-        fault(cluster, name)
+        remark = fault(cluster, name)
         cluster.wait_in_sync(name)
         time.sleep(1)
         complaints = load.finish()
@@ -110,7 +114,8 @@ def under_load(run, cluster, fault, name):
     wrong = describe(a for a in anomalies if a not in known) + complaints + cluster.complaints
     cluster.complaints = []
     assert not wrong, " | ".join(wrong[:8]) + " | " + history.summary()
-    return history.summary() + ("; known of Kafka: %d duplicates" % len(known) if known else "")
+    return "; ".join(filter(None, [remark, history.summary(), load.judged and "%d operations linearizable" % load.judged,
+                                   known and "known of Kafka: %d duplicates" % len(known)]))
 
 
 def kafka_makes(anomaly):
@@ -148,58 +153,61 @@ def on_disk(run, cluster):
 
 def three_nodes(run, no_network):
     """Every test that one cluster of three can serve, on one."""
-    tests = [(body, lambda cluster, b=body: plain(cluster, b)) for body in basics.ALL + quotas.ALL + transactions.ALL]
+    tests = [(body, lambda cluster, b=body: plain(cluster, b)) for body in basics.ALL + quotas.ALL + transactions.ALL + [moves.throttled_reassignment]]
     tests += [(fault, lambda cluster, f=fault: under_load(run, cluster, f, name_of(f))) for fault in faults.PROCESS]
     tests += [(fault, lambda cluster, f=fault: under_load(run, cluster, f, name_of(f)) if cluster.network else skipped(no_network))
               for fault in faults.NETWORK]
-    if run.args.seconds:
-        storm = faults.drawn(run.args.seconds, run.args.seed)
-        tests.append((storm, lambda cluster: under_load(run, cluster, storm, "storm")))
-    if not any(run.wanted(name_of(each)) for each, _ in tests):
-        return
-    with cluster_of(run, 3, no_network) as cluster:
-        run.test("start", lambda: cluster.start(), needed=True)  # pylint: disable=unnecessary-lambda
-        for each, body in tests:
-            if not run.test(name_of(each), lambda b=body: b(cluster)) and not run.stuck:
-                run.test("start-after-" + name_of(each), lambda n=name_of(each): cluster.renew(n), needed=True)
-        on_disk(run, cluster)
+    if any(run.wanted(name_of(each)) for each, _ in tests):
+        with cluster_of(run, 3, no_network) as cluster:
+            in_turn(run, cluster, tests)
 
 
-def five_nodes(run, no_network):
-    """What needs more than three."""
-    if not run.wanted("ring"):
+def on_machines(run, no_network):
+    """Nodes with disks and clocks of their own; and all faults at random."""
+    kask = run.args.broker == "kask"
+    wanted = (faults.MACHINE if kask else []) + ([faults.drawn(run.args.seconds, run.args.seed)] if run.args.seconds else [])
+    if not any(run.wanted(name_of(fault)) for fault in wanted):
         return
 
-    def ring():
-        if no_network:
-            skipped(no_network)
-        with cluster_of(run, 5, no_network) as cluster:
-            cluster.start()
-            remark = under_load(run, cluster, faults.ring, "ring")
-            cluster.stop()
-            assert not cluster.complaints, cluster.complaints
-            return remark
-    run.test("ring", ring)
+    def build():
+        if lacking := no_network or machines.lacking():
+            skipped(lacking)
+        if kask:
+            cluster.build_machines()
+    with cluster_of(run, run.args.nodes, no_network, "machines", {"kask.scrub.interval.ms": "5000"}) as cluster:
+        run.test("machines", build, needed=True)
+        in_turn(run, cluster, [(fault, lambda cluster, f=fault: under_load(run, cluster, f, name_of(f))) for fault in wanted])
+
+
+def in_turn(run, cluster, tests):
+    """tests: [(the function that names it, its body)]. After one that failed the cluster begins anew."""
+    run.test("start", lambda: cluster.start(), needed=True)  # pylint: disable=unnecessary-lambda
+    for each, body in tests:
+        if not run.test(name_of(each), lambda b=body: b(cluster)) and not run.stuck:
+            run.test("start-after-" + name_of(each), lambda n=name_of(each): cluster.renew(n), needed=True)
+    on_disk(run, cluster)
+
+
+def alone(run, no_network, fault, count=3, prepare=lambda node: None, probed=True):
+    """One fault, on a cluster of its own; prepare(node) comes before each node's first start."""
+    with cluster_of(run, count, no_network, name_of(fault)) as cluster:
+        for node in cluster.nodes.values():
+            prepare(node)
+        cluster.start()
+        remark = under_load(run, cluster, fault, name_of(fault), probed)
+        cluster.stop()
+        assert not cluster.complaints, cluster.complaints
+        return remark
 
 
 def two_releases(run, no_network):
     """What runs before an upgrade, and what runs after it, in one cluster."""
-    if run.args.broker == "kafka" or not run.wanted("rolling-upgrade"):
-        return
+    old = subprocess.run(["make", "-s", "kask-before"], cwd=ROOT, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    assert old.returncode == 0, "the program to upgrade from can't be built: " + old.stdout[-500:]
 
-    def upgrade():
-        old = subprocess.run(["make", "-s", "kask-before"], cwd=ROOT, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-        assert old.returncode == 0, "the program to upgrade from can't be built: " + old.stdout[-500:]
-        with cluster_of(run, 3, no_network) as cluster:
-            new = cluster.nodes[1].binary
-            for node in cluster.nodes.values():
-                node.binary = old.stdout.split()[-1]
-            cluster.start()
-            remark = under_load(run, cluster, faults.upgraded_to(new), "upgrade")
-            cluster.stop()
-            assert not cluster.complaints, cluster.complaints
-            return remark
-    run.test("rolling-upgrade", upgrade)
+    def prepare(node):
+        node.upgrade, node.binary = node.binary, old.stdout.split()[-1]
+    return alone(run, no_network, faults.rolling_upgrade, prepare=prepare, probed=False)
 
 
 def name_of(function):
@@ -207,13 +215,13 @@ def name_of(function):
 
 
 @contextlib.contextmanager
-def cluster_of(run, count, no_network):
+def cluster_of(run, count, no_network, of="nodes", keys=None):
     """Not started yet. Whatever happens, none of its nodes outlives the block."""
     if run.args.list:
         yield None
         return
     hosts = None if no_network else network.Network(count)
-    cluster = Cluster(run.args.broker, os.path.join(run.directory, "%d-nodes" % count), count, network=hosts)
+    cluster = Cluster(run.args.broker, os.path.join(run.directory, "%d-%s" % (count, of)), count, keys, hosts)
     try:
         yield cluster
     finally:
@@ -229,6 +237,7 @@ def main():
     parser.add_argument("--broker", choices=["kask", "kafka"], default="kask")
     parser.add_argument("--only", default="")
     parser.add_argument("--seconds", type=float, default=0)
+    parser.add_argument("--nodes", type=int, choices=[3, 5], default=3)
     parser.add_argument("--seed", type=int, default=int(time.time()))
     parser.add_argument("--name", help="of the folder under build/cluster/, when several run at once")
     parser.add_argument("--list", action="store_true")
@@ -241,8 +250,11 @@ def main():
         print("%s, seed %d%s" % (args.broker, args.seed, "; no network namespaces" if no_network else ""), flush=True)
     run.test("judge-of-histories", judge_of_histories)
     three_nodes(run, no_network)
-    five_nodes(run, no_network)
-    two_releases(run, no_network)
+    run.test("ring", lambda: skipped(no_network) if no_network else alone(run, no_network, faults.ring, 5))
+    if args.broker == "kask":
+        run.test("rolling-upgrade", lambda: two_releases(run, no_network))
+        run.test("log-dirs", lambda: alone(run, no_network, moves.log_dirs, prepare=moves.two_directories))
+    on_machines(run, no_network)
     if not args.list:
         print("%d passed, %d failed" % (run.passed, run.failed))
     return 1 if run.failed else 0

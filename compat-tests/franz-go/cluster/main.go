@@ -1,10 +1,11 @@
 // The franz-go part of a cluster's load (compat-tests/cluster/clients.py): an idempotent producer and a consumer of every
 // partition, each with a history of its own (history.py says what is in it).
 //
-//	program BOOTSTRAP TOPIC PARTITIONS PATH RATE
+//	program BOOTSTRAP TOPIC PARTITIONS PATH RATE [GROWING]
 //
 // writes PATH-writer.history, PATH-reader.history and, as its own log, PATH.log; prints `ready`. After a line on stdin the producer ends, the consumer reads
-// to the end, and the program exits. Every other line on stdout is a complaint.
+// to the end, and the program exits. With GROWING, a topic of one partition, it also probes what must be linearizable
+// (linearizable.go), and prints `judged N`. Every other line on stdout is a complaint.
 package main
 
 import (
@@ -172,7 +173,14 @@ func main() {
 		close(ending)
 	}()
 	fmt.Println("ready")
+	var probes sync.WaitGroup
+	if len(os.Args) > 6 {
+		probes.Go(func() {
+			linearizable(subjects(topic, int32(partitions), os.Args[6]), strings.Split(bootstrap, ","), path, ending)
+		})
+	}
 	read(consumer, seen, topic, written)
+	probes.Wait()
 	producer.Close()
 	consumer.Close()
 	_ = sent.out.Flush()
