@@ -102,7 +102,7 @@ static bool may_repeat(const struct brk_replica *r) {
 bool brk_replica_quiet(const struct brk_replica *r) {
   if (brk_replica_busy(r) || r->in_dirty || r->doomed || r->maintain_due || log_failed(r->log)) return false;
   if (r->appends.next != &r->appends || r->held.next != &r->held || r->waiters.next != &r->waiters) return false;
-  return !r->waits && !r->deletes && !r->trim_lsn && r->shed_upto <= 0 && !r->seal_queued;
+  return !r->wait_at && !r->deletes && !r->trim_lsn && r->shed_upto <= 0 && !r->seal_queued;
 }
 
 bool brk_idle_may_close(const struct brk_replica *r) {

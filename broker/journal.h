@@ -77,6 +77,7 @@ enum kp_err brk_journal_close(struct brk_server *s, bool clean);
 struct brk_journal_shard {
   struct brk_dir *dir;
   struct brk_replica *waiting; /* for control entries to be durable; by wait_next */
+  struct brk_replica *waking;  /* of them, those that are still to be looked at after a flush */
   uint64_t need;               /* the newest lsn that one of them waits for */
   uint64_t need_flushing;      /* what the flush under way is for */
   struct brk_job flush_job;

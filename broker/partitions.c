@@ -85,6 +85,7 @@ static enum kp_err open_log(struct brk_shard *sh, struct brk_replica *r, const s
                                .relaxed = r->config.page_cache,
                                .scan_all = s->scan_all,
                                .sync_later = s->sync_later,
+                               .epochs_later = brk_cluster(s),
                                .id_required = young,
                                .whole_above = young};
   struct log_open_report report = {0};

@@ -43,6 +43,7 @@ struct brk_partitions {
   struct brk_timer maintain;   /* maintain.c: the sweep and where it is */
   int32_t sweep_topic, sweep_partition;
   int64_t appended_bytes;      /* since start */
+  int64_t elections_us;        /* replica_shared.c: when the next election may begin */
   int64_t cut_ms, next_cut_ms; /* replica_follow.c: when the last log was cut; when there is room for one more */
   struct brk_key_index *key_first, *key_last; /* key indexes with work to do: key_index.c */
   int32_t key_running;

@@ -64,7 +64,6 @@ struct brk_replica {
   bool metadata;       /* __cluster_metadata-0: no topic of the image, and open from start to stop (brk_replica_lend) */
   bool uncleanable;    /* a round of compaction failed for what is in the files */
   bool clean_waits;    /* one is due, or will be */
-  bool waits;          /* for ctl_lsn or trim_lsn: linked in the shard's list by wait_next */
   bool seal_queued;    /* in sealing's queue, by seal_next */
   int32_t segments_n;  /* at the last append: a roll flushes what was sealed */
   kp_offset shed_upto; /* what lies below it is to make room (space_shed.c), 0 = nothing */
@@ -86,7 +85,8 @@ struct brk_replica {
   uint64_t ctl_lsn;           /* of the control entry that is not durable yet, 0 = none */
   uint64_t trim_lsn;          /* of the log start below which segments are to go, 0 = none */
   kp_offset trim_upto;        /* that log start */
-  struct brk_replica *wait_next;
+  struct brk_replica *wait_next,
+      **wait_at;              /* the shard's list of those that wait for either; wait_at NULL: it doesn't */
   struct brk_delete *deletes; /* DeleteRecords under way, oldest first */
   kp_offset seal_from;        /* segments below it are sealed, or left to scrub */
   struct brk_replica *seal_next;

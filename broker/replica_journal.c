@@ -182,13 +182,17 @@ void brk_replica_watermark(struct brk_replica *r) {
 
 /* ---- waiting for control entries ---- */
 
+static void link_waiting(struct brk_replica *r, struct brk_replica **list) {
+  r->wait_at = list;
+  r->wait_next = *list;
+  if (*list) (*list)->wait_at = &r->wait_next;
+  *list = r;
+}
+
 void brk_replica_wait_journal(struct brk_replica *r, uint64_t lsn) {
   struct brk_journal_shard *js = &r->sh->partitions->journals[dir_of(r)];
   if (lsn > js->need) js->need = lsn;
-  if (r->waits) return;
-  r->waits = true;
-  r->wait_next = js->waiting;
-  js->waiting = r;
+  if (!r->wait_at) link_waiting(r, &js->waiting);
 }
 
 void brk_replica_ctl_wanted(struct brk_replica *r) {
@@ -196,14 +200,11 @@ void brk_replica_ctl_wanted(struct brk_replica *r) {
 }
 
 static void unlink_waiting(struct brk_replica *r) {
-  if (!r->waits) return;
-  struct brk_replica **at = &r->sh->partitions->journals[dir_of(r)].waiting;
-  while (*at != r) {
-    KP_ASSERT(*at != NULL, "%s-%d is not among those that wait", r->topic, r->partition);
-    at = &(*at)->wait_next;
-  }
-  *at = r->wait_next;
-  r->waits = false;
+  if (!r->wait_at) return;
+  KP_ASSERT(*r->wait_at == r, "%s-%d is not among those that wait", r->topic, r->partition);
+  *r->wait_at = r->wait_next;
+  if (r->wait_next) r->wait_next->wait_at = r->wait_at;
+  r->wait_at = NULL;
 }
 
 void brk_replica_trim_to(struct brk_replica *r, kp_offset upto) {
@@ -266,13 +267,17 @@ static bool can_go_on(const struct brk_replica *r, struct log_journal *j) {
   return (r->ctl_lsn && log_journal_durable(j, r->ctl_lsn)) || (r->trim_lsn && log_journal_durable(j, r->trim_lsn));
 }
 
-/* Answers may append, and so wait again, or end a replica's waiting: from the front until nobody there can go on. */
+/* Each of those that wait now, once: answers may append, and so wait again, or end another replica's waiting. */
 static void wake_durable(struct brk_journal_shard *js) {
   struct log_journal *j = js->dir->journal;
-  for (struct brk_replica *r = js->waiting; r != NULL;) {
-    bool can = can_go_on(r, j);
-    if (can) go_on(r, j);
-    r = can ? js->waiting : r->wait_next;
+  js->waking = js->waiting;
+  js->waiting = NULL;
+  if (js->waking) js->waking->wait_at = &js->waking;
+  while (js->waking) {
+    struct brk_replica *r = js->waking;
+    unlink_waiting(r);
+    link_waiting(r, &js->waiting);
+    if (can_go_on(r, j)) go_on(r, j);
   }
 }
 
@@ -309,6 +314,7 @@ void brk_journal_flush(struct brk_shard *sh) {
     js->need_flushing = js->need;
     js->flush_job.run = flush_run;
     js->flush_job.done = flush_done;
+    js->flush_job.urgent = true; /* votes that wait behind thousands of flushes come too late, and cause more */
     brk_job_submit(sh, &js->flush_job);
   }
 }

@@ -159,13 +159,32 @@ bool brk_shared_grow(struct brk_replica *r) {
   return r->shared && give_room(r, room) == KP_ERR_NONE;
 }
 
+/* A node's death leaves thousands without a leader. So many of them stand at once, the others one after the other:
+ * answers come before anybody's patience ends. The controllers' group never waits. */
+enum { ELECTIONS_AT_ONCE = 256, ELECTION_US = 50 };
+
+static bool waits_for_its_turn(struct brk_shared *s) {
+  struct brk_shard *sh = s->r->sh;
+  int64_t *next_us = &sh->partitions->elections_us,
+          rested_us = sh->mono_ms * 1000 - (int64_t)ELECTIONS_AT_ONCE * ELECTION_US;
+  bool has_waited = s->queued;
+  s->queued = false;
+  if (has_waited || s->r->metadata || s->r->raft.state != RAFT_FOLLOWER) return false;
+  *next_us = (*next_us > rested_us ? *next_us : rested_us) + ELECTION_US;
+  s->queued = *next_us / 1000 > sh->mono_ms;
+  if (s->queued) brk_timer_set(sh, &s->due, *next_us / 1000);
+  return s->queued;
+}
+
 static void due_fires(struct brk_shard *sh, struct brk_timer *t) {
   struct brk_shared *s = KP_CONTAINER(t, struct brk_shared, due);
   if (s->r->doomed) return;
-  if (sh->mono_ms >= s->r->raft.due_ms)
-    brk_replica_step(s->r, (struct raft_event){.kind = RAFT_TICK});
-  else
+  if (sh->mono_ms < s->r->raft.due_ms) {
+    s->queued = false;
     brk_shared_talks(s->r); /* sets it again */
+  } else if (!waits_for_its_turn(s)) {
+    brk_replica_step(s->r, (struct raft_event){.kind = RAFT_TICK});
+  }
 }
 
 /* Nodes that lost their power together are back by then, or one of them is gone for good. */

@@ -32,6 +32,7 @@ struct brk_shared {
   void *room;                          /* raft's memory */
   struct raft_found *found;            /* until raft starts */
   struct brk_timer due;                /* raft's own time */
+  bool queued;                         /* `due` is its turn among the shard's elections */
   struct brk_shared *talk_next;
   bool talks, talking; /* on the list of those that may have something to say; saying it */
   /* Whom records could not leave for, since the connection was full. Who finds no place here gets them with its next

@@ -45,6 +45,7 @@ void brk_call_reply(struct brk_shard *owner, struct brk_call *c);
 struct brk_job {
   void (*run)(struct brk_job *j);                        /* on a worker thread; touches only what j holds */
   void (*done)(struct brk_shard *sh, struct brk_job *j); /* back on the shard; may free j */
+  bool urgent;                                           /* it goes before those that wait */
   struct brk_job *next;
 };
 void brk_job_submit(struct brk_shard *sh, struct brk_job *j);

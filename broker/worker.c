@@ -54,14 +54,12 @@ void brk_workers_stop(struct brk_workers *w) {
 
 void brk_job_submit(struct brk_shard *sh, struct brk_job *j) {
   struct brk_workers *w = &sh->loop->workers;
-  j->next = NULL;
   sh->loop->jobs_pending++;
   pthread_mutex_lock(&w->mu);
-  if (w->last)
-    w->last->next = j;
-  else
-    w->first = j;
-  w->last = j;
+  struct brk_job **at = w->last && !j->urgent ? &w->last->next : &w->first;
+  j->next = *at;
+  *at = j;
+  if (!j->next) w->last = j;
   w->queued_n++;
   /* One that was signalled counts as idle until it runs, so it is the queue that says whether there are enough. */
   if (w->queued_n > w->idle_n && w->threads_n < BRK_WORKERS_MAX) {

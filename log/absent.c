@@ -21,7 +21,8 @@ enum kp_err log_make(struct log *l) {
   if (err == KP_ERR_NOT_FOUND) err = l->io->ops->mkdir(l->io, l->dir);
   if (err == KP_ERR_NONE) err = log_metadata_write(l);
   if (err == KP_ERR_NONE && s->file == NULL) err = log_segment_create(s, l->io, l->dir);
-  if (err == KP_ERR_NONE && l->epochs.dirty) err = log_epochs_write(&l->epochs, l->io, l->dir, false);
+  if (err == KP_ERR_NONE && l->epochs.dirty && !l->epochs_later)
+    err = log_epochs_write(&l->epochs, l->io, l->dir, false);
   if (err != KP_ERR_NONE) return err;
   l->dir_dirty = l->parent_dirty = l->changed = true;
   l->absent = false;

@@ -241,7 +241,8 @@ static enum kp_err note_items(struct log *l, const struct item *items, int32_t n
     if (it->applied && (it->b.attributes & KP_BATCH_TRANSACTIONAL)) log_guards_passed(&l->guards, &it->b);
     l->log_end_offset = last + 1;
   }
-  if (l->epochs.dirty && log_epochs_write(&l->epochs, l->io, l->dir, false) == KP_ERR_NONE) l->dir_dirty = true;
+  if (l->epochs.dirty && !l->epochs_later && log_epochs_write(&l->epochs, l->io, l->dir, false) == KP_ERR_NONE)
+    l->dir_dirty = true;
   return KP_ERR_NONE;
 }
 

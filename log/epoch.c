@@ -3,7 +3,8 @@
  *     2                     entries
  *     epoch start_offset    one a line, both ascending
  * Replaced whole when an epoch begins, and on cuts. Derived data for every epoch that has batches: recovery adds what
- * is missing from the batch headers it scans. */
+ * is missing from the batch headers it scans, and from the journal. Where that has every epoch
+ * (log_open_args.epochs_later) the file may lag until the log is closed. */
 #include "log/epoch.h"
 
 #include <inttypes.h>
@@ -101,6 +102,21 @@ enum kp_err log_epochs_assign(struct log_epochs *es, kp_epoch epoch, kp_offset s
   while (es->n > 0 && es->e[es->n - 1].start_offset >= start_offset) es->n--;
   es->dirty = true;
   return push(es, epoch, start_offset);
+}
+
+enum kp_err log_epochs_learn(struct log_epochs *es, kp_epoch epoch, kp_offset offset) {
+  int32_t at = es->n;
+  while (at > 0 && es->e[at - 1].epoch >= epoch) at--;
+  if ((at > 0 && es->e[at - 1].start_offset > offset) || (at < es->n && es->e[at].start_offset <= offset))
+    return KP_ERR_NONE;
+  if (at == es->n || es->e[at].epoch != epoch) {
+    enum kp_err err = push(es, epoch, offset);
+    if (err != KP_ERR_NONE) return err;
+    memmove(es->e + at + 1, es->e + at, (size_t)(es->n - 1 - at) * sizeof *es->e);
+  }
+  es->e[at] = (struct log_epoch_entry){epoch, offset};
+  es->dirty = true;
+  return KP_ERR_NONE;
 }
 
 kp_epoch log_epochs_latest(const struct log_epochs *es) {

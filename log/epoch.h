@@ -25,6 +25,8 @@ enum kp_err log_epochs_write(struct log_epochs *es, struct log_io *io, const cha
 /* epoch begins at start_offset; older or equal epochs are ignored, entries at or above start_offset give way
  * (LeaderEpochFileCache.assign). Errors: NO_MEMORY. */
 enum kp_err log_epochs_assign(struct log_epochs *es, kp_epoch epoch, kp_offset start_offset);
+/* The offset is of that epoch, which is put in or begins earlier; not where others contradict. Errors: NO_MEMORY. */
+enum kp_err log_epochs_learn(struct log_epochs *es, kp_epoch epoch, kp_offset offset);
 kp_epoch log_epochs_latest(const struct log_epochs *es); /* -1 = none */
 kp_epoch log_epochs_of(const struct log_epochs *es, kp_offset offset);
 void log_epochs_end(const struct log_epochs *es, kp_epoch epoch, kp_offset log_end_offset, kp_epoch *ret_epoch,

@@ -117,16 +117,15 @@ enum kp_err log_known_check(struct log *l, const struct log_known *k, int64_t no
   return err;
 }
 
-void log_known_epochs(struct log *l, const struct log_known *k) {
-  for (int32_t i = 0; i < l->epochs.n; i++) {
-    struct log_epoch_entry *e = &l->epochs.e[i];
-    for (int32_t j = 0; k != NULL && j < k->list_n; j++) {
-      kp_offset begin = k->list[j].off;
-      if (k->list[j].epoch != e->epoch || begin >= e->start_offset || (i > 0 && begin < e[-1].start_offset)) continue;
-      e->start_offset = begin;
-      l->epochs.dirty = true;
-    }
+enum kp_err log_known_epochs(struct log_epochs *es, const struct log_known *k, kp_offset end) {
+  enum kp_err err = KP_ERR_NONE;
+  if (k == NULL) return err;
+  if (k->base.epoch >= 0 && k->base.off < end) err = log_epochs_learn(es, k->base.epoch, k->base.off);
+  for (int32_t i = 0; i < k->list_n && k->list[i].off < end && err == KP_ERR_NONE; i++) {
+    bool has_records = i + 1 == k->list_n || k->list[i + 1].off > k->list[i].off;
+    if (has_records) err = log_epochs_learn(es, k->list[i].epoch, k->list[i].off);
   }
+  return err;
 }
 
 bool log_known_agrees(const struct log *l, const struct log_known *k) {

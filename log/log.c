@@ -282,8 +282,10 @@ enum kp_err log_epoch_begin(struct log *l, kp_epoch epoch) {
   if (l->failed) return KP_ERR_IO;
   enum kp_err err = log_epochs_assign(&l->epochs, epoch, l->log_end_offset);
   if (err != KP_ERR_NONE || !l->epochs.dirty || l->absent) return err;
+  l->changed = true;
+  if (l->epochs_later) return KP_ERR_NONE;
   err = log_epochs_write(&l->epochs, l->io, l->dir, false);
-  if (err == KP_ERR_NONE) l->dir_dirty = l->changed = true;
+  if (err == KP_ERR_NONE) l->dir_dirty = true;
   return err;
 }
 

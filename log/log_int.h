@@ -59,7 +59,8 @@ struct log {
   struct log_cold *cold;     /* set: reads don't wait; log_nowait */
   void (*on_fault)(void *arg, const struct log_fault *f, const char *what); /* log_on_fault */
   void *on_fault_arg;
-  bool absent; /* log_make has not been here: no directory, one empty segment that is only in memory */
+  bool epochs_later; /* log_open_args */
+  bool absent;       /* log_make has not been here: no directory, one empty segment that is only in memory */
   bool has_topic_id;
   struct kp_uuid topic_id; /* for partition.metadata, when the directory is made */
 };

@@ -333,7 +333,7 @@ static enum kp_err load(struct log *l, const struct log_open_args *args, struct 
   }
   if (err == KP_ERR_NONE && clean && l->epochs.n == 0 && l->log_end_offset > l->segments[0].base_offset) {
     err = log_epochs_from_headers(l, l->segments_n - 1, log_active(l)->size);
-    log_known_epochs(l, args->known);
+    if (err == KP_ERR_NONE) err = log_known_epochs(&l->epochs, args->known, l->log_end_offset);
     l->changed = true;
   }
   if (err == KP_ERR_NONE && clean) {
@@ -382,6 +382,7 @@ enum kp_err log_open(const struct log_open_args *args, struct log **ret, struct 
   struct log *l = calloc(1, sizeof *l);
   if (l == NULL) return KP_ERR_NO_MEMORY;
   l->io = args->io;
+  l->epochs_later = args->epochs_later;
   l->config = *args->config;
   l->snapshot_offset = l->snapshot_wanted = -1;
   l->trim_limit = l->again_from = INT64_MAX;

@@ -448,8 +448,8 @@ enum kp_err log_recover(struct log *l, const struct log_open_args *args, struct 
   log_segments_changed(l);
   KP_FAIL("recovery.after_scan");
   if (err == KP_ERR_NONE) err = settle_end(&sc);
+  if (err == KP_ERR_NONE) err = log_known_epochs(&l->epochs, args->known, l->log_end_offset);
   if (err == KP_ERR_NONE) {
-    log_known_epochs(l, args->known);
     log_epochs_cut_end(&l->epochs, sc.next + 1);
     if (l->epochs.dirty) err = log_epochs_write(&l->epochs, l->io, l->dir, !args->sync_later);
     what = "sync";

@@ -91,10 +91,17 @@ static enum kp_err truncate_to(struct log *l, kp_offset offset) {
   return reload_derived(l);
 }
 
+/* One that has begun and has no records goes, too: the next ones may be of the epoch before it. */
+static enum kp_err cut_empty_epoch(struct log *l, kp_offset offset) {
+  int32_t before = l->epochs.n;
+  log_epochs_cut_end(&l->epochs, offset);
+  return l->epochs.n == before || l->absent ? KP_ERR_NONE : log_epochs_write(&l->epochs, l->io, l->dir, true);
+}
+
 enum kp_err log_truncate(struct log *l, kp_offset offset) {
   KP_ASSERT(offset >= 0, "offset=%lld", (long long)offset);
   if (l->failed) return KP_ERR_IO;
-  if (offset >= l->log_end_offset) return KP_ERR_NONE;
+  if (offset >= l->log_end_offset) return cut_empty_epoch(l, offset);
   l->flush_void = l->flushing;
   l->changed = true;
   l->cuts++;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "kproto/assert.h"
+#include "log/known.h"
 #include "log/log_int.h"
 
 enum { INDEX_BYTES_MAX = 1 << 30, SNAPSHOTS_MAX = 1 << 20, WALK_CHUNK = 16384, PIECE = 64 << 20 };
@@ -258,6 +259,8 @@ enum kp_err log_verify_dir(const struct log_verify_args *args, struct log_verify
   if (err == KP_ERR_NONE && ns.failed) err = KP_ERR_NO_MEMORY;
   if (ns.bases_n > 1) qsort(ns.bases, (size_t)ns.bases_n, sizeof *ns.bases, by_offset);
   if (err == KP_ERR_NONE && log_epochs_read(&epochs, args->io, args->dir) == KP_ERR_CORRUPT_MESSAGE) epochs_lie = true;
+  if (args->known_elsewhere) epochs.n = 0;
+  if (err == KP_ERR_NONE) err = log_known_epochs(&epochs, args->known, INT64_MAX);
   if (ns.bases_n > 0) ret->start = ns.bases[0];
   int32_t n = args->open ? ns.bases_n - 1 : ns.bases_n;
   for (int32_t i = 0; i < n && err == KP_ERR_NONE; i++) err = verify_segment(args, &ns, i, &epochs, ret, &epochs_lie);

@@ -22,7 +22,8 @@ struct log_verify_args {
   struct log_io *io;
   const char *dir;
   const struct log_known *known; /* the journal's, with seals and faults; NULL = nothing is known */
-  bool open;                     /* a server has it open: the last segment and its indexes are left alone */
+  bool known_elsewhere; /* by another directory's journal: leader-epoch-checkpoint may lag, and isn't looked at */
+  bool open;            /* a server has it open: the last segment and its indexes are left alone */
   int64_t now_ms;
   void (*each)(void *arg, const struct log_verify_finding *f);
   void *arg;

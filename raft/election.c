@@ -25,6 +25,11 @@ static bool says_not_no(const struct raft *r, const struct raft_peer *p) {
   return !p || p->vote != RAFT_NO;
 }
 
+static bool may_say_yes(const struct raft *r, const struct raft_peer *p) {
+  (void)r;
+  return !p || (p->vote == RAFT_UNHEARD ? !p->down : p->vote != RAFT_NO);
+}
+
 static void ask(struct raft *r) {
   struct raft_others *o = r->others;
   uint8_t voters = RAFT_VOTER | (raft_newest(o)->joint ? RAFT_NEXT : 0);
@@ -62,10 +67,14 @@ static bool elected(const struct raft *r) {
 void raft_election_advance(struct raft *r, struct raft_update *up) {
   if (r->state == RAFT_PRECANDIDATE && elected(r)) raft_campaign(r, false, up);
   if (r->state != RAFT_CANDIDATE || !raft_hard_durable(r)) return; /* one's own vote is one like the others (I3) */
-  if (elected(r))
+  if (elected(r)) {
     raft_become_leader(r, up);
-  else if (!raft_quorum(r, says_not_no))
+  } else if (!raft_quorum(r, says_not_no)) {
     raft_become_follower(r, r->term, 0, up);
+  } else if (!raft_quorum(r, may_say_yes)) { /* split among those that are up: there is no winner to wait for */
+    raft_become_follower(r, r->term, 0, up);
+    r->others->timeout_ms = raft_random(r, r->params->election_ms / 3);
+  }
 }
 
 /* Whoever is asked votes, a member or not: it may be one in a configuration that it doesn't know yet (etcd #10998), or

@@ -144,6 +144,7 @@ static void look_at_partition(struct doctor *d, const char *name) {
   struct log_verify_args args = {.io = d->io,
                                  .dir = path,
                                  .known = is_known ? &known : NULL,
+                                 .known_elsewhere = d->journal && !is_known,
                                  .open = d->open,
                                  .now_ms = (int64_t)time(NULL) * 1000,
                                  .each = found,

@@ -185,6 +185,7 @@ static inline void node_open(int i, bool fresh) {
                             .config = &r->config.log,
                             .now_ms = T0,
                             .same_boot = true,
+                            .epochs_later = true,
                             .known = is_known ? &known : NULL,
                             .log_start_offset = is_known ? known.log_start : 0};
   enum kp_err err = log_open(&o, &r->log, NULL, why, sizeof why);

@@ -547,6 +547,48 @@ static void test_a_new_leader_takes_no_second_batch_for_a_first(void **state) {
   answered(&second, KP_ERR_NONE);
 }
 
+static void write_one(int node) {
+  struct write w;
+  send(node, &w, 1, -1);
+  settle();
+  answered(&w, KP_ERR_NONE);
+}
+
+static void test_epochs_whose_file_was_never_written_are_there_after_a_kill(void **state) {
+  (void)state;
+  for (int i = 0; i < NODES; i++) {
+    write_one(i);
+    assert_true(brk_replica_transfer(nodes[i].r, (i + 1) % NODES + 1));
+    pass(300);
+  }
+  char path[400];
+  snprintf(path, sizeof path, "%s/t-0/leader-epoch-checkpoint", nodes[1].dir);
+  node_kill(1);
+  OK(log_io_replace(log_io_posix(), path, "0\n1\n0 0\n", 8)); /* as a clean stop long ago left it */
+  node_open(1, false);
+  for (int i = 0; i < NODES; i++) assert_int_equal(log_epoch_of(nodes[1].r->log, i), i);
+}
+
+/* It was elected and nobody heard of it; its successor has more of the term before. */
+static void test_an_epoch_without_records_is_cut_off_too(void **state) {
+  (void)state;
+  write_one(0);
+  OK(log_epoch_begin(nodes[1].r->log, 1));
+  OK(log_truncate(nodes[1].r->log, 1));
+  write_one(0);
+  assert_int_equal(log_epoch_of(nodes[1].r->log, 1), 0);
+}
+
+static void test_two_that_stand_in_the_same_moment_soon_have_a_leader(void **state) {
+  (void)state;
+  pass(300);
+  node_kill(0);
+  for (int i = 1; i < NODES; i++) brk_partitions_peer(&nodes[i].shard, 1, false);
+  clock_ms += 200; /* both were busy */
+  for (int i = 0; i < 950; i++, clock_ms++) settle();
+  assert_true(leader() > 0 && nodes[1].r->raft.term > 1);
+}
+
 struct question {
   struct brk_read read;
   int yes, no;
@@ -604,6 +646,9 @@ int main(void) {
       T(test_the_others_go_on_without_their_leader_and_it_catches_up),
       T(test_a_write_of_a_deposed_leader_is_answered_when_its_fate_is_known),
       T(test_there_is_one_cut_a_turn),
+      T(test_epochs_whose_file_was_never_written_are_there_after_a_kill),
+      T(test_an_epoch_without_records_is_cut_off_too),
+      T(test_two_that_stand_in_the_same_moment_soon_have_a_leader),
       T(test_a_leader_whose_disk_is_full_hands_over),
       T(test_a_read_is_confirmed_by_no_answer_that_left_before_it_came),
       T(test_a_leader_that_stood_still_answers_no_read),

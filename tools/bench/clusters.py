@@ -10,6 +10,7 @@ import time
 
 import rows_groups
 import rows_move
+import rows_partitions
 from brokers import BenchError, Broker, Kafka, KafkaFsync, Kask, KaskFsync, call, connect, create_topic, leaders
 from rows import F, K, P, Row, io_figures, latency, produce, start
 
@@ -149,6 +150,8 @@ def rows():
             rows_groups.FAILOVER_FIGURES),
         Row("move", "partitions of 1 KiB messages move from one node to another, beside 1,000 msg/s to another topic", (K, *both),
             rows_move.run, rows_move.FIGURES),
+        Row("partitions5000", "5,000 partitions with 3 replicas: at rest, and when their leader is killed with -9", (K, *both),
+            rows_partitions.rest_and_fail(5000), rows_partitions.FIGURES, stopped=True),
         Row("start", "three nodes with empty directories, exec to first accepted produce", (K, *both), start(0),
             [("metadata_ms", "topic has a leader, ms", "", {}),
              ("produce_ms", "first accepted produce, ms", "", {m: ("abs<=", 1000) for m in both})], stopped=True, repeat=3),

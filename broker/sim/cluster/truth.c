@@ -205,6 +205,17 @@ kp_offset sim_truth_read(int32_t topic, int32_t part, kp_offset from, const uint
   return from;
 }
 
+/* A leader counts them, as Kafka's does, and they may never be committed. */
+static int64_t uncommitted_bytes(int32_t topic, int32_t part) {
+  int64_t bytes = 0;
+  for (int64_t i = 0; i < sim_all->truth->said_n; i++) {
+    const struct sim_said *s = &sim_all->truth->said[i];
+    bool known = s->seen || s->fate == SIM_REFUSED || (s->fate == SIM_ACKED && s->acks == -1);
+    if (s->topic == topic && s->part == part && !known) bytes += s->size;
+  }
+  return bytes;
+}
+
 void sim_truth_starts(int32_t topic, int32_t part, kp_offset start) {
   struct sim_truth_log *l = &sim_all->truth->log[topic][part];
   const struct sim_truth_topic *t = &sim_all->truth->topic[topic];
@@ -213,8 +224,7 @@ void sim_truth_starts(int32_t topic, int32_t part, kp_offset start) {
     sim_fail("what was read stays", "%s-%d begins at %lld, nobody deleted anything beyond %lld", sim_topic_name(topic),
              part, (long long)start, (long long)l->floor);
   int64_t bytes = sim_watch_bytes(&t->ids[t->made - 1], part, start);
-  /* Half of it: what a leader counted may have been cut off since. */
-  if (bytes < SIM_RETENTION_BYTES / 2)
+  if (bytes + uncommitted_bytes(topic, part) < SIM_RETENTION_BYTES / 2)
     sim_fail("retention leaves what it has to", "%s-%d begins at %lld, with %lld bytes behind it",
              sim_topic_name(topic), part, (long long)start, (long long)bytes);
   l->floor = start;

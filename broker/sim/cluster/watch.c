@@ -388,11 +388,16 @@ const struct brk_image *sim_watch_image(void) {
   return NULL;
 }
 
-int64_t sim_watch_bytes(const struct kp_uuid *topic_id, int32_t part, kp_offset from) {
+/* Something may have been committed, and deleted, since the last step. */
+static const struct group *group_now(const struct kp_uuid *topic_id, int32_t part) {
   struct sim_node *before = sim_all->w.node;
   sim_watch();
   sim_all->w.node = before;
-  const struct group *g = group_at(topic_id, part);
+  return group_at(topic_id, part);
+}
+
+int64_t sim_watch_bytes(const struct kp_uuid *topic_id, int32_t part, kp_offset from) {
+  const struct group *g = group_now(topic_id, part);
   int64_t bytes = 0;
   for (int32_t i = g ? g->n - 1 : -1; i >= 0 && g->log[i].base >= from; i--) bytes += g->log[i].size;
   return bytes;
@@ -415,10 +420,7 @@ static bool is_gone(const struct group *g, int32_t node, int64_t producer_id, in
 
 bool sim_watch_gone(const struct kp_uuid *topic_id, int32_t part, int32_t node, int64_t producer_id,
                     int32_t last_sequence, bool compacted) {
-  struct sim_node *before = sim_all->w.node;
-  sim_watch(); /* it may have been committed, and deleted, since the last step */
-  sim_all->w.node = before;
-  const struct group *g = group_at(topic_id, part);
+  const struct group *g = group_now(topic_id, part);
   return g && is_gone(g, node, producer_id, last_sequence, compacted);
 }
 
@@ -520,6 +522,14 @@ static bool durable_on(const struct sim_host *h, const char *dir, const struct s
   return false;
 }
 
+/* Retention took it while its answer was on the way. */
+static bool expired(const struct sim_said *s) {
+  const struct group *g = group_now(&sim_all->truth->topic[s->topic].ids[s->made - 1], s->part);
+  for (int32_t i = 1; g && sim_retaining(s->topic) && i <= sim_all->n; i++)
+    if (g->on[i].start > s->base) return true;
+  return false;
+}
+
 void sim_watch_durable(int64_t id) {
   const struct sim_said *s = &sim_all->truth->said[id];
   if (sim_truth_may_go(id)) return;
@@ -530,7 +540,7 @@ void sim_watch_durable(int64_t id) {
   int32_t on = 0, want = sim_all->n >= 3 && !unknown ? 2 : 1;
   for (int32_t i = 1; i <= sim_all->n; i++)
     on += durable_on(&sim_all->hosts[i], "/d", s) || durable_on(&sim_all->hosts[i], "/e", s);
-  if (on < want)
+  if (on < want && !expired(s))
     sim_fail("what is acknowledged is on the disks of a majority", "batch %lld, %s-%d offset %lld, is on %d of %d",
              (long long)id, sim_topic_name(s->topic), s->part, (long long)s->base, on, want);
 }
