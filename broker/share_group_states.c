@@ -119,8 +119,11 @@ static void announced(struct brk_coord_write *w, enum kp_err err) {
     finish(j);
     return;
   }
-  brk_share_ask_many(j->sh, j->ends ? BRK_SHARE_DELETE : BRK_SHARE_INITIALIZE, j->group, &j->tps, j->epoch, j->starts,
-                     asked, j);
+  brk_share_ask_many(j->sh,
+                     j->ends     ? BRK_SHARE_DELETE
+                     : j->starts ? BRK_SHARE_INITIALIZE
+                                 : BRK_SHARE_BEGIN,
+                     j->group, &j->tps, j->epoch, j->starts, asked, j);
 }
 
 static void announce(struct brk_share_group *g, struct job *j, const struct brk_share_states *now) {

@@ -365,6 +365,15 @@ static void initialize(struct state *s, struct entry *e, struct brk_share_ask *a
   submit(w, a);
 }
 
+/* What is there may not be committed yet: it is written once more. */
+static void keep(struct state *s, struct entry *e, struct brk_share_ask *a) {
+  struct brk_coord_write *w = write_new(s);
+  e->snapshot_epoch++;
+  e->updates_n = 0;
+  put_snapshot(w, e);
+  submit(w, a);
+}
+
 static void read_whole(struct state *s, struct entry *e, struct brk_share_ask *a) {
   int32_t leader_epoch = a->leader_epoch;
   a->start = e->start;
@@ -399,6 +408,7 @@ void brk_share_state_run(struct brk_coord_send *send, void *state) {
   struct brk_coord_write *w;
   switch (a->op) {
   case BRK_SHARE_INITIALIZE: initialize(s, e, a); return;
+  case BRK_SHARE_BEGIN: (e ? keep : initialize)(s, e, a); return;
   case BRK_SHARE_READ: read_whole(s, e, a); return;
   case BRK_SHARE_WRITE:
     w = write_new(s);

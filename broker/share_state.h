@@ -26,6 +26,9 @@ enum brk_share_op {
   BRK_SHARE_WRITE = 85,      /* state_epoch, leader_epoch, start, complete, ranges */
   BRK_SHARE_DELETE = 86,
   BRK_SHARE_SUMMARY = 87, /* -> state_epoch, leader_epoch, start, complete */
+  /* kask's own. INITIALIZE, unless there is a state: groups ask again and again, and an early question may come when
+   * records have been acknowledged. */
+  BRK_SHARE_BEGIN,
 };
 
 /* A question about one share partition. Filled in by the caller, who keeps it, the group and ranges to write until

@@ -307,7 +307,7 @@ void brk_handle_node_share(struct brk_req *req) {
                             .complete = in->complete,
                             .ranges_n = in->batches_n};
   a.ranges = kp_arena_alloc(&req->arena, ((size_t)in->batches_n + 1) * sizeof *a.ranges);
-  if (!a.ranges || in->op < BRK_SHARE_INITIALIZE || in->op > BRK_SHARE_SUMMARY) {
+  if (!a.ranges || in->op < BRK_SHARE_INITIALIZE || in->op > BRK_SHARE_BEGIN) {
     out->error_code = KP_ERR_INVALID_REQUEST;
     brk_req_done(req);
     return;

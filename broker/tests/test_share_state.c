@@ -190,6 +190,19 @@ static void test_a_late_write_does_not_lower_the_start(void **state) {
   world_free(w);
 }
 
+static void test_a_late_beginning_takes_nothing_back(void **state) {
+  (void)state;
+  struct world *w = world_new();
+  struct brk_share_ask first = {.op = BRK_SHARE_BEGIN, .state_epoch = 1, .start = -1}, late = first;
+  assert_int_equal(ask(w, &first), KP_ERR_NONE);
+  assert_string_equal(read_as(w, 5), "-1 |");
+  assert_int_equal(write_range(w, 5, 7, (struct brk_share_range){9, 12, BRK_SHARE_ACKNOWLEDGED, 1}), KP_ERR_NONE);
+  assert_int_equal(ask(w, &late), KP_ERR_NONE);
+  restart(w);
+  assert_string_equal(read_as(w, 5), "7 | 9-12=2*1");
+  world_free(w);
+}
+
 static void test_older_leaders_and_older_groups_are_fenced(void **state) {
   (void)state;
   struct world *w = world_new();
@@ -277,6 +290,7 @@ int main(void) {
       cmocka_unit_test(test_what_was_written_is_there_after_a_restart),
       cmocka_unit_test(test_a_late_write_does_not_lower_the_start),
       cmocka_unit_test(test_older_leaders_and_older_groups_are_fenced),
+      cmocka_unit_test(test_a_late_beginning_takes_nothing_back),
       cmocka_unit_test(test_deleted_state_is_gone),
       cmocka_unit_test(test_a_failed_write_has_the_state_loaded_anew),
       cmocka_unit_test(test_more_deliveries_win_then_the_later_state),
