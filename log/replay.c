@@ -35,6 +35,9 @@ enum kp_err log_producers_settle(struct log *l, int32_t i, int64_t producer_id, 
   char path[LOG_PATH_MAX];
   err = log_segment_file_path(&l->segments[i], l->dir, ".txnindex", path);
   if (err == KP_ERR_NONE) err = log_txn_index_append(l->io, path, &t);
+  /* It may be there all the same, and the marker's next try lie behind other records: then it would be there twice. */
+  int64_t left;
+  if (err == KP_ERR_IO && log_txn_index_cut(l->io, path, t.last_offset, &left) != KP_ERR_NONE) l->failed = true;
   if (err != KP_ERR_NONE) {
     log_producers_unnote_txn(&l->producers, producer_id, before, after);
     return err;
