@@ -169,7 +169,8 @@ static void heartbeat(struct brk_share_group *g, struct brk_req *req) {
   bool full = in->member_epoch == 0 || in->subscribed_topic_names_n >= 0 || !brk_tps_equal(&had, &m->assigned);
   if (full && !answer_assignment(req, &m->assigned)) fail(req, KP_ERR_COORDINATOR_NOT_AVAILABLE);
   brk_tps_free(&had);
-  /* New topics and partitions: a later heartbeat has them. */
+  /* New topics and partitions: a later heartbeat has them, as in Kafka. So members that start together share what is
+   * there, and the first one doesn't take it all. */
   brk_share_missing(g, g->m.group->c, m->topics.n, m->topics.names, &missing);
   brk_modern_answer_after(w, req, fail);
   if (missing.n > 0) brk_share_begin(g->m.group->c, g->m.group->id, &missing, NULL, NULL, NULL);

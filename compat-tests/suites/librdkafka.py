@@ -19,6 +19,7 @@ KAFKA_VERSION = "4.3.1"
 # Of the clusters that librdkafka's own runs start (tests/scenarios/default.json).
 KEYS = {"num.partitions": "4", "group.initial.rebalance.delay.ms": "3000"}
 TEST_SECONDS = 1800
+MOCKED = {"0150_telemetry_mock"}  # not marked as local, and all its clients speak to librdkafka's own mock cluster
 # Without an authorizer 0081 ends at its first ACL; what comes after it is run by name.
 PARTS = {"0081": [
     "CreateTopics", "DeleteTopics", "CreatePartitions", "AlterConfigs", "IncrementalAlterConfigs", "DescribeConfigs", "DeleteRecords",
@@ -71,7 +72,7 @@ def plan(tests, only):
     for entry in table.split("_TEST(")[1:]:
         name = re.match(r"\w+", entry).group()
         scenario = re.search(r'scenario = "(\w+)', entry)
-        if not re.search("TEST_F_(LOCAL|MANUAL)", entry) and (not only or any(word in name for word in only)):
+        if not re.search("TEST_F_(LOCAL|MANUAL)", entry) and name not in MOCKED and (not only or any(word in name for word in only)):
             names[scenario.group(1) if scenario else "default", name[:4]].append(name)
     jobs = [Job(*key, part, found) for key, found in sorted(names.items()) for part in PARTS.get(key[1], [""])]
     creates = {"default": "true", "noautocreate": "false"}
