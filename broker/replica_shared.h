@@ -7,6 +7,8 @@
  *     broker/read_index.c       reads that must not be stale
  *     broker/replica_follow.c   what a leader has a follower do to its log
  *     broker/replica_install.c  a log's beginning, to others and from a leader
+ *     broker/replica_throttle.c whose records are held to a rate
+ *     broker/replica_receive.c  messages in
  *     broker/replica_send.c     messages out, at the end of each turn: before the flushes begin, so that a leader's
  * disk and its followers work at the same time */
 #ifndef BROKER_REPLICA_SHARED_H
@@ -178,7 +180,7 @@ void brk_shared_stick(struct brk_replica *r, raft_id to);
 /* It waits for no connection any more. */
 void brk_shared_unstick(struct brk_shared *s);
 
-/* ---- what peers say; struct brk_peer_ops ---- */
+/* ---- replica_receive.c; struct brk_peer_ops ---- */
 
 void brk_partitions_receive(struct brk_shard *sh, uint64_t from, const struct kp_uuid *topic_id, int32_t partition,
                             const struct raft_msg *m, uint8_t *records, size_t n);

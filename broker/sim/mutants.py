@@ -71,7 +71,7 @@ def main():
     args = a.parse_args()
     listing = "cluster/mutants.txt" if args.clusters else "mutants.txt"
     doc = DOC.replace("simulator.md", "simulator-clusters.md") if args.clusters else DOC
-    first = 700001 if args.clusters else 1  # SIM_SEEDS_HASTE
+    first = 2000001 if args.clusters else 1  # SIM_SEEDS_FULL
     begin, end = (CLUSTERS_BEGIN, CLUSTERS_END) if args.clusters else (BEGIN, END)
     rows, missed = [], 0
     pool = ThreadPoolExecutor(args.jobs)

@@ -24,7 +24,7 @@ def clusters(sim, others):
     with open(os.path.join(HERE, "cluster", "seeds.txt"), encoding="utf-8") as f:
         rows = [line.split() for line in f if line.strip() and not line.startswith("#")]
     runs = [{"SEED": row[0], "NODES": row[1]} for row in rows] + [{"SEED": "7", "NODES": "3", "TWICE": "1"}]
-    runs += [{"SEEDS": f"{begin}..{begin + 9}"} for begin in range(100001, 100001 + others, 10)]
+    runs += [{"SEEDS": f"{begin}..{begin + 9}"} for first in (100001, 2000001) for begin in range(first, first + others, 10)]
     results = [run(sim, STEPS="200", **r) for r in runs]
     passed = sum(ok for ok, _ in results)
     print(results[-1][1], end="")

@@ -38,11 +38,11 @@ GUIDED := build/guided/broker/sim/sim-cluster
 sim-long: $(SIM)
 	@$(CAMPAIGN) $(SIM) $(or $(SEEDS),1..20000) $(or $(STEPS),400)
 sim-cluster-long: sim-cluster-guided
-	@$(CAMPAIGN) $(GUIDED) $(or $(SEEDS),1000001..1050000) $(or $(STEPS),200)
+	@$(CAMPAIGN) $(GUIDED) $(or $(SEEDS),3000001..3050000) $(or $(STEPS),200)
 sim-cluster-guided:
 	@rm -rf build/guided
 	@$(MAKE) -s -j2 VARIANT=guided WERROR=0 PROFILE='-fprofile-generate -fprofile-update=single' $(GUIDED)
-	@SEED= SEEDS=1000001..1000020 STEPS=200 $(GUIDED) >/dev/null
+	@SEED= SEEDS=3000001..3000020 STEPS=200 $(GUIDED) >/dev/null
 	@$(MAKE) -s -j2 -B VARIANT=guided WERROR=0 PROFILE='-fprofile-use -fprofile-correction -flto=2 -w' $(GUIDED)
 # --wrap works between objects: those that have what is wrapped, or wrap it, stay objects.
 $(addprefix build/guided/,broker/config_topic.o log/segment.o raft/next.o raft/raft.o broker/sim/loop.o \
