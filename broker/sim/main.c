@@ -38,8 +38,10 @@ static void print_totals(const struct sim_totals *t, double seconds) {
          t->acked_changes, t->refused, t->fetches, t->checked_records);
 }
 
-static uint64_t run_one(uint64_t seed, int64_t steps, const struct sim_options *o, struct sim_totals *totals) {
+static uint64_t run_one(uint64_t seed, int64_t steps, const struct sim_options *o, bool untold,
+                        struct sim_totals *totals) {
   struct sim_world *w = sim_world_new(seed, steps, o);
+  w->untold = untold;
   sim_world_run(w);
   w->totals.seeds = 1;
   w->totals.disk = *sim_disk_counts(w->node->disk);
@@ -72,10 +74,11 @@ int main(void) {
 #ifdef KP_MUTANTS
   kp_mutant = (int)number("MUTANT", 0);
 #endif
+  bool twice = number("TWICE", 0) != 0;
   double began = now_s();
   for (uint64_t seed = from; seed <= to && now_s() - began < (double)seconds_max; seed++) {
-    uint64_t trace = run_one(seed, steps, &o, &totals);
-    if (number("TWICE", 0) != 0 && run_one(seed, steps, &o, &totals) != trace) {
+    uint64_t trace = run_one(seed, steps, &o, from != to && !twice && !o.verbose, &totals);
+    if (twice && run_one(seed, steps, &o, false, &totals) != trace) {
       fprintf(stderr, "BROKEN: the same seed gives the same run\nseed %" PRIu64 "\n", seed);
       return 1;
     }
