@@ -23,6 +23,7 @@ KEYS = {
     "default.replication.factor": "3",
     "min.insync.replicas": "2",
     "offsets.topic.replication.factor": "3",
+    "offsets.topic.segment.bytes": "1048576",
     "transaction.state.log.replication.factor": "3",
     "transaction.state.log.min.isr": "2",
     "share.coordinator.state.topic.replication.factor": "3",

@@ -96,7 +96,7 @@ def plain(cluster, body):
 def under_load(run, cluster, fault, name, probed=True):
     """The fault, with clients at work before, during and after; what they say and what they saw. probed: for linearizability."""
     directory = os.path.join(run.directory, "histories", name)
-    cluster.create(name, PARTITIONS)
+    cluster.create(name, PARTITIONS, segment_bytes=1 << 20)  # DumpLogSegments takes the square of a segment's batches
     cluster.create(name + "-grows", 1)
     load = Load(cluster, name, PARTITIONS, directory, name + "-grows" if probed and run.args.broker == "kask" else None)
     try:

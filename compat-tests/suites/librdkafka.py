@@ -19,6 +19,7 @@ KAFKA_VERSION = "4.3.1"
 # Of the clusters that librdkafka's own runs start (tests/scenarios/default.json).
 KEYS = {"num.partitions": "4", "group.initial.rebalance.delay.ms": "3000"}
 TEST_SECONDS = 1800
+LONGEST = {"0113", "0174", "0098"}  # minutes each: they begin first
 MOCKED = {"0150_telemetry_mock"}  # not marked as local, and all its clients speak to librdkafka's own mock cluster
 # Without an authorizer 0081 ends at its first ACL; what comes after it is run by name.
 PARTS = {"0081": [
@@ -75,6 +76,7 @@ def plan(tests, only):
         if not re.search("TEST_F_(LOCAL|MANUAL)", entry) and name not in MOCKED and (not only or any(word in name for word in only)):
             names[scenario.group(1) if scenario else "default", name[:4]].append(name)
     jobs = [Job(*key, part, found) for key, found in sorted(names.items()) for part in PARTS.get(key[1], [""])]
+    jobs.sort(key=lambda job: job.number not in LONGEST)
     creates = {"default": "true", "noautocreate": "false"}
     made = [({"auto.create.topics.enable": creates[scenario]}, [job for job in jobs if job.scenario == scenario]) for scenario in creates]
     return [(keys, found) for keys, found in made if found]

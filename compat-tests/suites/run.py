@@ -79,17 +79,17 @@ def run(args):
     place = os.path.join(ROOT, "build", "suites", args.suite)
     program = suite.bring(place)
     only = [word for word in args.only.split(",") if word]
-    for keys, tests in suite.plan(program, only):
+    # New brokers each time: topics that a test left would match the patterns of its next run.
+    for keys, tests in suite.plan(program, only) * args.times:
         directory = os.path.join(place, args.name or "%s-%d" % (args.broker, args.nodes))
         servers = Servers(args.broker, args.nodes, os.path.join(directory, "servers"), {**suite.KEYS, **keys})
         try:
             servers.one.start()
-            for _ in range(args.times):
-                for result in suite.run(program, tests, servers, args.jobs, os.path.join(directory, "logs")):
-                    print("%-4s %-44s %6.1f s  %s" % (result.status, result.name, result.seconds, result.detail), flush=True)
-                    # A busy machine shall neither hide a failure of kask nor shorten the list of what Kafka can do.
-                    if result.name not in results or results[result.name].status == ("FAIL" if args.record else "PASS"):
-                        results[result.name] = result
+            for result in suite.run(program, tests, servers, args.jobs, os.path.join(directory, "logs")):
+                print("%-4s %-44s %6.1f s  %s" % (result.status, result.name, result.seconds, result.detail), flush=True)
+                # A busy machine shall neither hide a failure of kask nor shorten the list of what Kafka can do.
+                if result.name not in results or results[result.name].status == ("FAIL" if args.record else "PASS"):
+                    results[result.name] = result
         finally:
             complaints += servers.stop()
     return results, complaints
@@ -102,7 +102,7 @@ def main():
     parser.add_argument("--nodes", type=int, choices=[1, 3], default=1)
     parser.add_argument("--only", default="")
     parser.add_argument("--times", type=int, default=1)
-    parser.add_argument("--jobs", type=int, default=4)
+    parser.add_argument("--jobs", type=int, default=10)
     parser.add_argument("--record", action="store_true")
     parser.add_argument("--name", default="")
     args = parser.parse_args()
