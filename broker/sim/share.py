@@ -23,9 +23,9 @@ def run(sim, **env):
 def clusters(sim, others):
     with open(os.path.join(HERE, "cluster", "seeds.txt"), encoding="utf-8") as f:
         rows = [line.split() for line in f if line.strip() and not line.startswith("#")]
-    runs = [{"SEED": row[0], "NODES": row[1]} for row in rows] + [{"SEED": "7", "NODES": "3", "TWICE": "1"}]
+    runs = [dict(zip(("SEED", "STEPS"), row[0].split("/")), NODES=row[1]) for row in rows] + [{"SEED": "7", "NODES": "3", "TWICE": "1"}]
     runs += [{"SEEDS": f"{begin}..{begin + 9}"} for first in (100001, 2000001) for begin in range(first, first + others, 10)]
-    results = [run(sim, STEPS="200", **r) for r in runs]
+    results = [run(sim, **{"STEPS": "200", **r}) for r in runs]
     passed = sum(ok for ok, _ in results)
     print(results[-1][1], end="")
     print(f"{passed} passed, {len(runs) - passed} failed")

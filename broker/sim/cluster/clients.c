@@ -149,7 +149,7 @@ static void produced(struct sim_ask *a, const void *response) {
     drop(l, at);
     return;
   }
-  l->lost = l->lost || !out;
+  l->lost = l->lost || !out || code == KP_ERR_KAFKA_STORAGE_ERROR;
   const struct kp_produce_response_leader_id_and_epoch
       none = {-1, -1},
       *who = out ? &out->responses[0].partition_responses[0].current_leader : &none;
@@ -168,8 +168,8 @@ static void produced(struct sim_ask *a, const void *response) {
     l->again = l->queue_n > 0;
     return;
   }
-  /* What a broken connection held back arrived before the producer's first batch, and was taken for its beginning.
-   * Kafka has that hole. */
+  /* What a broken connection held back arrived before the producer's first batch, or the disk had no room for that one,
+   * and a later one was taken for its beginning. Kafka has that hole. */
   if (code == KP_ERR_OUT_OF_ORDER_SEQUENCE_NUMBER && at == 0 && l->nth[0] == 0 && l->lost) {
     l->over = true;
     l->queue_n = l->flying = 0;

@@ -17,7 +17,7 @@ struct sim_line {
   int32_t queue_n, flying, made;
   int32_t to; /* where those that fly went: who follows them elsewhere may overtake them */
   bool again; /* something failed: all of them again, when every answer is in */
-  bool lost;  /* an answer never came: what was asked may still be on its way */
+  bool lost;  /* an answer never came, or said that there was no room: a later batch may be the first to arrive */
   bool over;  /* its producer has told its user that it can't go on */
   int32_t sequence;
   int64_t not_before_us;

@@ -122,10 +122,11 @@ static bool all_serve(void) {
 
 /* The first start needs all controllers, a topic as many brokers as it has replicas. */
 static bool could_not_begin(void) {
-  const struct brk_image *img = sim_watch_image();
-  if (img) return !brk_image_topic(img, KP_STR_LIT("__transaction_state"));
-  for (int32_t i = 1; i <= sim_all->n; i++)
-    if (sim_all->hosts[i].life == SIM_UP) return false;
+  for (int32_t i = 1; i <= sim_all->n; i++) {
+    const struct sim_host *h = &sim_all->hosts[i];
+    if (h->life == SIM_UP && brk_image_topic(h->node.server->shards[0]->image, KP_STR_LIT("__transaction_state")))
+      return false;
+  }
   return true;
 }
 

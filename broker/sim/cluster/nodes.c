@@ -68,6 +68,7 @@ static void process(void *arg) {
   sim_note("started clean=%d", s->was_clean);
   brk_loop_run(s->shards[0], brk_server_drained);
   h->life = SIM_STOPPING;
+  sim_disk_faults(n->disk)->sync_us_max = h->sync_us_max; /* as for a start */
   err = brk_server_close(s);
   brk_listeners_free(s);
   free(s);

@@ -514,10 +514,19 @@ static bool durable_on(const struct sim_host *h, const char *dir, const struct s
   for (int64_t at = behind ? last->at : 0; p && at + KP_BATCH_HEADER <= n;) {
     struct kp_batch b;
     if (kp_batch_parse(p + at, (size_t)(n - at), &b) != KP_ERR_NONE || b.size < KP_BATCH_HEADER || b.size > n - at)
-      return false;
+      break;
     *last = (struct found){f.base, b.base_offset, at};
     if (b.base_offset == s->base) return b.crc == s->crc && kp_batch_check_crc(&b) == KP_ERR_NONE;
     at += b.size;
+  }
+  const struct group *g = group_now(&sim_all->truth->topic[s->topic].ids[s->made - 1], s->part);
+  kp_offset log_start = g ? g->on[h->node.id].start : 0;
+  /* Damage below the log's start is never repaired, and no walk gets past it. */
+  for (int64_t at = 0; p && log_start > f.base && at + KP_BATCH_HEADER <= n; at++) {
+    struct kp_batch b;
+    if ((kp_offset)kp_be64(p + at) == s->base && kp_batch_parse(p + at, (size_t)(n - at), &b) == KP_ERR_NONE &&
+        b.crc == s->crc && b.size <= n - at)
+      return kp_batch_check_crc(&b) == KP_ERR_NONE;
   }
   return false;
 }
