@@ -88,7 +88,9 @@ static enum kp_err truncate_to(struct log *l, kp_offset offset) {
   l->log_end_offset = end;
   if (l->log_start_offset > end) l->log_start_offset = end;
   if (l->durable_offset > end) l->durable_offset = end;
-  return reload_derived(l);
+  err = reload_derived(l);
+  /* A segment or a snapshot that a power cut brought back would stand in the midst of what is appended next. */
+  return err == KP_ERR_NONE ? l->io->ops->sync_dir(l->io, l->dir) : err;
 }
 
 /* One that has begun and has no records goes, too: the next ones may be of the epoch before it. */

@@ -2,6 +2,7 @@
 #include <dirent.h>
 #include <sys/stat.h>
 
+#include "log/sim/disk.h"
 #include "log/tests/support.h"
 
 static char *dir;
@@ -209,6 +210,28 @@ static void test_truncate_cuts_batches_indexes_epochs_and_producers(void **state
   assert_int_equal(read_all(l, 0, 300), 1);
   assert_size_is_true(l);
   OK(log_close(l, true));
+}
+
+static void test_segments_that_were_cut_off_stay_away_after_a_power_cut(void **state) {
+  (void)state;
+  for (uint64_t seed = 0; seed < 50; seed++) {
+    struct sim_disk *disk = sim_disk_new(seed);
+    o.io = sim_disk_io(disk);
+    o.dir = "/t-0";
+    struct log *l = ten_a_segment(45);
+    flush(l);
+    OK(log_truncate(l, 13));
+    append(l, 30, 1, T0); /* past the offsets at which they began */
+    flush(l);
+    sim_disk_die(disk);
+    (void)log_close(l, false);
+    sim_disk_crash(disk, SIM_CRASH_POWER);
+    l = open_log(&o);
+    assert_int_equal(end_of(l), 43);
+    assert_int_equal(state_of(l).segments_n, 2);
+    OK(log_close(l, false));
+    sim_disk_free(disk);
+  }
 }
 
 static void test_clean_mark_that_lies_about_the_end_fails_the_log_and_recovery_mends_it(void **state) {
@@ -554,6 +577,7 @@ int main(void) {
       TEST(test_delete_records_raises_the_start_and_maintenance_the_files),
       TEST(test_log_that_ends_below_its_start_begins_anew_there),
       TEST(test_truncate_cuts_batches_indexes_epochs_and_producers),
+      TEST(test_segments_that_were_cut_off_stay_away_after_a_power_cut),
       TEST(test_clean_mark_that_lies_about_the_end_fails_the_log_and_recovery_mends_it),
       TEST(test_flush_begun_before_a_truncation_proves_nothing),
       TEST(test_deleted_log_is_renamed_at_once),
