@@ -376,6 +376,8 @@ static void append_now(struct brk_replica *r, struct brk_append *a, bool again) 
       brk_trace(BRK_ERROR, "append_failed", "partition=%s-%d err=%s", r->topic, r->partition, kp_err_name(err));
       r->append_fails = true;
     }
+    /* Others could lead instead of a log that takes nothing more. */
+    if (r->shared && log_failed(r->log)) brk_server_disk_failed(r->sh->server, r->sh, r->dir, r->topic, r->partition);
     /* A write that broke off and could not be taken back may be there after the next start. */
     append_done(a, log_failed(r->log) ? KP_ERR_REQUEST_TIMED_OUT : append_error(err));
     return;
