@@ -42,6 +42,7 @@ struct brk_voters {
   struct brk_records record;        /* appended, not committed yet */
   kp_offset end;                    /* of the log behind it, 0 = none */
   struct brk_change registers;      /* RegisterControllerRecords */
+  int64_t register_ms;              /* mono: not before, for the last try failed */
   bool registering;
 };
 

@@ -197,7 +197,7 @@ static void register_plan(struct brk_controller *c, const struct brk_image *img,
 
 static void register_done(struct brk_change *ch, enum kp_err err) {
   struct brk_controller *c = ch->arg;
-  (void)err; /* the next look */
+  if (err != KP_ERR_NONE) c->voters.register_ms = brk_shard0(c)->mono_ms + 1; /* not in the look that follows at once */
   c->voters.registering = false;
 }
 
@@ -206,7 +206,7 @@ static void look_for_registrations(struct brk_controller *c, const struct kp_vot
   bool lacks = false; /* one that could be registered: a change that does nothing would bring us back here, for ever */
   for (int32_t i = 0; i < v->voters_n; i++)
     lacks = lacks || (!is_registered(c->log.image, &v->voters[i]) && incarnation_of(c, v->voters[i].voter_id, &met));
-  if (!lacks || c->voters.registering) return;
+  if (!lacks || c->voters.registering || brk_shard0(c)->mono_ms < c->voters.register_ms) return;
   c->voters.registering = true;
   c->voters.registers = (struct brk_change){.plan = register_plan, .done = register_done, .arg = c};
   brk_controller_submit(brk_shard_controller(c->server), &c->voters.registers);
