@@ -100,7 +100,7 @@ static void apply_states(struct brk_modern *m, const void *key, const void *valu
   g->states.ending.n = 0;
   for (int32_t i = 0; v && i < v->deleting_topics_n; i++)
     brk_tps_add(&g->states.ending, &v->deleting_topics[i].topic_id, 0, 0);
-  g->states_ms = m->group->c->env->sh->now_ms;
+  g->states_ms = m->group->c->env->sh->mono_ms;
   g->assigned = false;
 }
 

@@ -29,7 +29,7 @@ struct brk_share_states {
 struct brk_share_group {
   struct brk_modern m;
   struct brk_share_states states;
-  int64_t states_ms; /* wall clock of their last record */
+  int64_t states_ms; /* monotonic clock at their last record */
   bool assigned;     /* all that can be assigned is, as far as is known */
 };
 

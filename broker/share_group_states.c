@@ -45,7 +45,7 @@ void brk_share_missing(const struct brk_share_group *g, const struct brk_coordin
   const struct brk_shard *sh = c->env->sh;
   const struct brk_server *s = sh->server;
   int64_t again_ms = brk_broker_int(s->config, sh->image, s->node_id, "group.share.initialize.retry.interval.ms");
-  bool lately = g && sh->now_ms - g->states_ms < again_ms;
+  bool lately = g && sh->mono_ms - g->states_ms < again_ms;
   for (int32_t i = 0; i < n; i++) {
     const struct brk_topic *t = brk_image_topic(sh->image, names[i]);
     for (int32_t p = 0; t && p < t->partitions_n; p++)
