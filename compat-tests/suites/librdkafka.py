@@ -26,6 +26,8 @@ PARTS = {"0081": [
     "CreateTopics", "DeleteTopics", "CreatePartitions", "AlterConfigs", "IncrementalAlterConfigs", "DescribeConfigs", "DeleteRecords",
     "ListConsumerGroups", "DescribeConsumerGroups", "DescribeTopics", "DescribeCluster", "DeleteGroups", "DeleteConsumerGroupOffsets",
     "ListOffsets", "AlterConsumerGroupOffsets", "ListConsumerGroupOffsets", "UserScramCredentials"]}
+# For a moment they make every topic of the broker a compacted one, which refuses other tests' records without keys.
+ALONE = {"AlterConfigs", "IncrementalAlterConfigs"}
 # Tests of one number, in a process of their own; part: only the subtests of that function.
 Job = collections.namedtuple("Job", "scenario number part names")
 # What the tests call in $KAFKA_PATH/bin, as Kafka's distribution has it.
@@ -88,9 +90,12 @@ def run(tests, wanted, servers, jobs, logs):
     with open(os.path.join(logs, "test.conf"), "w", encoding="utf-8") as out:
         out.write("bootstrap.servers=%s\ntest.timeout.multiplier=2\n" % servers.bootstrap)
     with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
-        started = [pool.submit(run_job, tests, job, servers, logs) for job in wanted]
+        started = [pool.submit(run_job, tests, job, servers, logs) for job in wanted if job.part not in ALONE]
         for future in concurrent.futures.as_completed(started):
             yield from future.result()
+    for job in wanted:
+        if job.part in ALONE:
+            yield from run_job(tests, job, servers, logs)
 
 
 def run_job(tests, job, servers, logs):
