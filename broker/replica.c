@@ -515,6 +515,11 @@ static enum kp_err replay_range(struct log_range *range, kp_offset from, kp_offs
   return err;
 }
 
+enum kp_err brk_replica_read_error(const struct brk_replica *r, enum kp_err err) {
+  if (err == KP_ERR_CORRUPT_MESSAGE && r->raft.others) return KP_ERR_KAFKA_STORAGE_ERROR;
+  return err <= -100 && err != KP_ERR_WOULD_BLOCK ? KP_ERR_KAFKA_STORAGE_ERROR : err;
+}
+
 enum kp_err brk_replica_replay(struct brk_replica *r, kp_offset from, void (*each)(void *arg, const struct kp_batch *b),
                                void *arg) {
   struct log_state st;

@@ -131,6 +131,9 @@ void brk_partitions_on_role(struct brk_shard *sh, void (*changed)(struct brk_sha
 
 /* Validated batches in; a->done comes when acks says so. */
 void brk_replica_append(struct brk_replica *r, struct brk_append *a);
+/* What a consumer is told for what log_read said; WOULD_BLOCK stays. Damage that other replicas can make good is
+ * KAFKA_STORAGE_ERROR, at which clients look for the leader and ask again; CORRUPT_MESSAGE reaches their users. */
+enum kp_err brk_replica_read_error(const struct brk_replica *r, enum kp_err err);
 /* What read_committed may see. */
 kp_offset brk_replica_last_stable_offset(const struct brk_replica *r);
 void brk_replica_wait(struct brk_replica *r, struct brk_waiter *w);

@@ -61,7 +61,7 @@ static enum kp_err read_replica(struct fetch_part *p, struct brk_replica *r) {
   if (err == KP_ERR_NONE && p->range.n > 0 && p->fetch->read_committed)
     err = log_aborted(r->log, p->offset, p->seen_end, note_aborted, p);
   if (err == KP_ERR_NONE && p->aborted_lost) err = KP_ERR_NO_MEMORY;
-  return err <= -100 && err != KP_ERR_WOULD_BLOCK ? KP_ERR_KAFKA_STORAGE_ERROR : err;
+  return brk_replica_read_error(r, err);
 }
 
 void fetch_part_read(struct brk_shard *owner, struct brk_call *c) {

@@ -189,7 +189,7 @@ static enum kp_err take(struct share_part *p, struct brk_replica *r) {
   err = read_near(p, r, s, e);
   p->bytes = err ? 0 : p->range.n;
   if (!err && p->range.n > 0 && !p->fetch->looking) err = acquire(p, r, s, e.from, e.end);
-  return err <= -100 && err != KP_ERR_WOULD_BLOCK ? KP_ERR_KAFKA_STORAGE_ERROR : err;
+  return brk_replica_read_error(r, err);
 }
 
 void share_part_take(struct brk_shard *owner, struct brk_call *c) {

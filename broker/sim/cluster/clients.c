@@ -276,6 +276,9 @@ static void fetched(struct sim_ask *a, const void *response) {
   }
   const struct kp_fetch_response_partition_data *p = &out->responses[0].partitions[0];
   kp_offset floor = sim_all->truth->log[l->topic][l->part].floor;
+  if (p->error_code == KP_ERR_CORRUPT_MESSAGE && sim_all->n >= 3)
+    sim_fail("damage on one replica doesn't reach a consumer", "%s-%d offset %lld on node %d", sim_topic_name(l->topic),
+             l->part, (long long)l->next, a->node);
   if (p->error_code == KP_ERR_OFFSET_OUT_OF_RANGE && l->next < floor) {
     l->next = floor;
     return;
