@@ -248,6 +248,14 @@ static enum kp_err load_producers(struct log *l, int32_t i, int64_t position, kp
   return err;
 }
 
+/* The batches up to the watermark end before the byte that the journal names: the last one's length lies, and what is
+ * behind it is no torn tail but the rest of it. */
+static bool ends_early(const struct scan *sc, const struct log_segment *s, kp_offset end, int64_t position) {
+  const struct log_known *k = sc->args->known;
+  return k && k->watermark_segment == s->base_offset && k->watermark == end && position > 0 &&
+         position < k->watermark_bytes && k->watermark_bytes <= s->size;
+}
+
 /* Where the scan begins: in the segment of the recovery point, at that point. */
 static enum kp_err begin(struct scan *sc, kp_offset recovery_point, struct log_found *found, int64_t now_ms,
                          int32_t *ret_segment, int64_t *ret_position) {
@@ -261,6 +269,10 @@ static enum kp_err begin(struct scan *sc, kp_offset recovery_point, struct log_f
   enum kp_err err = log_segment_file(s, l->io, l->dir);
   if (err == KP_ERR_NONE) err = keep_index_prefix(s, l->io, l->dir, recovery_point, sc->report, &kept);
   if (err == KP_ERR_NONE) err = skip_to(l, s, kept, recovery_point, sc->report, &position, &from);
+  if (err == KP_ERR_NONE && ends_early(sc, s, from, position)) {
+    keep_nothing(s, l->io, sc->report);
+    err = walk_kept(l, s, &NOTHING_KEPT, from - 1, &position, &from);
+  }
   if (err != KP_ERR_NONE) return err;
   sc->next = from;
   *ret_segment = i;
