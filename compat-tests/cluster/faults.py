@@ -208,6 +208,7 @@ def flipped_bit(cluster, topic):
     """In the leader's first batch: it gets it back from the others."""
     wait_until("there are records", lambda: cluster.end(topic, 0) > 100)
     segment = os.path.join(cluster.nodes[cluster.leader(topic)].data, topic + "-0", "%020d.log" % 0)
+    wait_until("its first page is full", lambda: os.path.getsize(segment) > 2 * os.sysconf("SC_PAGESIZE"))
     wait_until("the bit is put right", machines.flip(segment, 65))
 
 

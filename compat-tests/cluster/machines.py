@@ -6,6 +6,7 @@ that never reached the device are gone. Needs root, within network.enter(): moun
 import contextlib
 import fcntl
 import glob
+import mmap
 import os
 import struct
 import uuid
@@ -97,15 +98,18 @@ class Machine:
         self._mount()
 
 
-def flip(path, at):
-    """A bit on the disk, and not in memory. -> a function that says whether the byte is as before."""
-    with open(path, "r+b", buffering=0) as f:
-        was = os.pread(f.fileno(), 1, at)
-        os.pwrite(f.fileno(), bytes([was[0] ^ 16]), at)
-        os.fsync(f.fileno())
-        os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+def first_page(path, flip_at=None):
+    """Past the page cache: what another program brings into it, kask takes for what it had there (docs/storage-faults.md)."""
+    with open(os.open(path, os.O_RDWR | os.O_DIRECT), "r+b", buffering=0) as f, mmap.mmap(-1, mmap.PAGESIZE) as page:
+        assert os.preadv(f.fileno(), [page], 0) == mmap.PAGESIZE
+        was = page[:]
+        if flip_at is not None:
+            page[flip_at] ^= 16
+            os.pwrite(f.fileno(), page, 0)
+        return was
 
-    def mended():
-        with open(path, "rb") as f:
-            return os.pread(f.fileno(), 1, at) == was
-    return mended
+
+def flip(path, at):
+    """A bit of the first page, on the disk and not in memory. -> a function that says whether the page is as before."""
+    was = first_page(path, at)
+    return lambda: first_page(path) == was
