@@ -46,6 +46,19 @@ def move(s, topic, to, limit=120):
     return time.monotonic() - began
 
 
+def wait_empty(node, topic, limit=120):
+    """A node that still has its copy of before would have nothing to fetch."""
+    began = time.monotonic()
+    while time.monotonic() - began < limit:
+        try:
+            if stored(node, topic) == 0:
+                return
+        except FileNotFoundError:  # they are going
+            pass
+        time.sleep(0.01)
+    raise BenchError(f"{topic} is still on a node that it left {limit} s ago")
+
+
 def run(ctx, cluster):
     topic, hot = ctx.topic("moved"), ctx.topic("hot")
     create_topic(cluster.address, topic, PARTITIONS, nodes=(STAYS, TURNS[0]))
@@ -62,6 +75,7 @@ def run(ctx, cluster):
             with connect(cluster.address) as s:
                 while not times or not done.is_set():
                     to = TURNS[(len(times) + 1) % 2]
+                    wait_empty(cluster.nodes[to - 1], topic)
                     times.append(move(s, topic, to))
                     if stored(cluster.nodes[to - 1], topic) < BYTES:
                         raise BenchError(f"node {to} has {stored(cluster.nodes[to - 1], topic)} bytes")
