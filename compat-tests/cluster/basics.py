@@ -196,7 +196,7 @@ def too_few_replicas(cluster):
 
 def coordinator_dies(cluster):
     """What a group committed is known to its next coordinator."""
-    group_moves(cluster, "work", {"session.timeout.ms": 20000, "heartbeat.interval.ms": 500})
+    group_moves(cluster, "work", {"session.timeout.ms": 6000, "heartbeat.interval.ms": 500})
 
 
 def consumer_group_moves(cluster):
